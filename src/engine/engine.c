@@ -15,7 +15,7 @@ struct layout {
 
 static size_t take(size_t *at, size_t bytes)
 {
-	size_t begin = (*at + 4095) & ~(size_t)4095;
+	size_t begin = (*at + PART_ALIGN - 1) & ~(size_t)(PART_ALIGN - 1);
 	*at = begin + bytes;
 	return begin;
 }

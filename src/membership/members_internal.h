@@ -13,7 +13,7 @@ enum {
 #define MS_NS UINT64_C(1000000)
 
 struct node_set {
-	uint64_t bits[NODES / 64];
+	uint64_t bits[(NODES + 63) / 64];
 };
 
 /* A change by one node. */

@@ -18,7 +18,7 @@ enum {
 	SPARE_DEPTH = 2,
 	DEPTH_LIMIT = 32, /* the bits above the home slot's */
 };
-_Static_assert(SEGMENT_BYTES == 4096, "a segment is a page");
+_Static_assert(4096 % SEGMENT_BYTES == 0, "a segment lies within a page");
 
 struct layout {
 	uint32_t max_segments;

@@ -49,6 +49,7 @@ enum {
 	POLL_MS = 1000,          /* a waiter without a ticket tries by itself that often */
 	PROMISE_CAP_MS = 50,     /* T_prom */
 	RTT_START_NS = 1000000,
+	PART_ALIGN = 4096, /* each part of an engine's memory begins on a page of its own */
 };
 
 _Static_assert(2 * COPY_ENTRIES + STEP_BLOCKS <= LIMBO_MAX, "one answer is one step");
