@@ -257,9 +257,9 @@ static void check_maxn(struct world *w, unsigned id)
 				n->maxn[k], maxn, k);
 		n->maxn[k] = maxn;
 		if (l != NULL && !(l->flags & LEASE_IN_REPAIR) &&
+			n->time.slow_ns > l->end_ns + 2 * WHEEL_TICK_NS &&
 			node_votes(w, id, w->key[k].hash) &&
-			engine_wait_ns(n->engine, &n->time) > 2 * WHEEL_TICK_NS &&
-			n->time.slow_ns > l->end_ns + 2 * WHEEL_TICK_NS)
+			engine_wait_ns(n->engine, &n->time) > 2 * WHEEL_TICK_NS)
 			violation(w, RUN_UNSAFE,
 				"expiry: node %u keeps key %u for %" PRIu64
 				" ns after its end, flags %x",

@@ -168,7 +168,7 @@ static void look_at_replica(struct world *w, unsigned id)
 void copies_look(struct world *w, unsigned id)
 {
 	CHECK(id <= NODES_MAX);
-	if (!w->churn)
+	if (!w->copies)
 		return;
 	for (unsigned k = 0; k < w->keys; k++) {
 		look_at_master(w, id, k);

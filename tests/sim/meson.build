@@ -49,12 +49,20 @@ test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
-place_sources = files('place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/main.c', 'place/points.c', 'place/run.c',
-    'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/waits.c',
+place_sources = files('place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
+    'place/main.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
+    'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'linear.c',
     'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'saved.c', 'spaced.c', 'trace.c', 'world.c')
-place = executable('place', place_sources, sim_commit, broken_sources, wire_sources, base_sources, hash_source,
-    c_args: broken_args + ['-DSIM_SMALL_WORLD', '-ULOCKER_DEBUG_CHECKS'],
+# Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.
+small_headers = meson.current_build_dir() / 'small'
+small_limits = custom_target('small_limits', output: 'small_limits.h',
+    command: [files('place/small_limits.py'), meson.project_source_root() / 'src', small_headers, '@OUTPUT@'],
+    depend_files: files('../../src/base/limits.h', '../../src/engine/memory/map.h', '../../src/engine/memory/wheel.h',
+        '../../src/engine/state/recovery.h', '../../src/engine/state/releases.h', '../../src/engine/state/replica.h',
+        '../../src/engine/state/state.h', '../../src/wire/membership.h', '../../src/wire/sync.h'))
+place = executable('place', place_sources, sim_commit, small_limits, broken_sources, wire_sources, base_sources, hash_source,
+    c_args: broken_args + ['-DSIM_SMALL_WORLD', '-ULOCKER_DEBUG_CHECKS', '-iquote', small_headers, '-include', 'tests/sim/small_limits.h'],
     override_options: ['b_sanitize=none', 'optimization=2'],
     dependencies: [xxhash], include_directories: inc)
 test('place_single_faults', place, suite: 'place', timeout: 600)

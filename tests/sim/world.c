@@ -1,54 +1,37 @@
 /* Time: what is due next, clocks that go wrong, and the course of one run. */
 #include "shard_node.h"
 
-/* ---- a heap of what is due: by time, then by age ---- */
+/* ---- what is due: sorted, the next one last; of one time the older one first ---- */
 
-static bool earlier(const struct item *a, const struct item *b)
-{
-	return a->at != b->at ? a->at < b->at : a->seq < b->seq;
-}
-
+/* Most items are due soon, so few have to move. */
 void world_push(struct world *w, uint64_t at, enum item_kind kind, unsigned node, unsigned idx,
 	uint32_t gen)
 {
 	CHECK(w->items < ITEMS_MAX);
-	struct item it = {.at = at > w->now ? at : w->now,
-		.seq = w->next_seq++,
+	at = at > w->now ? at : w->now;
+	uint32_t i = w->items++;
+	for (; i > 0 && w->item[i - 1].at <= at; i--)
+		w->item[i] = w->item[i - 1];
+	w->item[i] = (struct item){.at = at,
 		.gen = gen,
 		.idx = (uint16_t)idx,
 		.kind = (uint8_t)kind,
 		.node = (uint8_t)node};
-	uint32_t i = w->items++;
-	while (i > 0) {
-		uint32_t up = (i - 1) / 4;
-		if (!earlier(&it, &w->item[up]))
-			break;
-		w->item[i] = w->item[up];
-		i = up;
-	}
-	w->item[i] = it;
 }
 
-static struct item pop(struct world *w)
+static bool is_void(const struct world *w, const struct item *it)
 {
-	struct item top = w->item[0];
-	struct item last = w->item[--w->items];
-	uint32_t i = 0;
-	for (;;) {
-		uint32_t first = 4 * i + 1, best = first;
-		if (first >= w->items)
-			break;
-		uint32_t end = first + 4 < w->items ? first + 4 : w->items;
-		for (uint32_t k = first + 1; k < end; k++)
-			if (earlier(&w->item[k], &w->item[best]))
-				best = k;
-		if (!earlier(&w->item[best], &last))
-			break;
-		w->item[i] = w->item[best];
-		i = best;
-	}
-	w->item[i] = last;
-	return top;
+	return (it->kind == ITEM_TIMER && it->gen != w->node[it->node].timer_gen) ||
+	       (it->kind == ITEM_TURN && it->gen != w->node[it->node].turn_gen);
+}
+
+void world_tidy(struct world *w)
+{
+	uint32_t kept = 0;
+	for (uint32_t i = 0; i < w->items; i++)
+		if (!is_void(w, &w->item[i]))
+			w->item[kept++] = w->item[i];
+	w->items = kept;
 }
 
 /* ---- clocks ---- */
@@ -164,8 +147,8 @@ static void dispatch(struct world *w, const struct item *it)
 
 void world_run(struct world *w, uint64_t until, uint64_t max_events)
 {
-	while (!w->over && w->items > 0 && w->item[0].at <= until && w->events < max_events) {
-		struct item it = pop(w);
+	while (!w->over && w->items > 0 && world_next_at(w) <= until && w->events < max_events) {
+		struct item it = w->item[--w->items];
 		w->now = it.at;
 		dispatch(w, &it);
 	}
@@ -216,7 +199,7 @@ static bool churn_chosen(const struct world *w)
 
 static void build(struct world *w)
 {
-	w->churn = churn_chosen(w);
+	w->churn = w->copies = churn_chosen(w);
 	w->n = w->opt->nodes != 0 ? w->opt->nodes : below(w, 3) != 0 ? 3 : below(w, 4) == 0 ? 4 : 5;
 	for (unsigned i = 0; i < w->n; i++)
 		w->master[i] = (uint8_t)(i + 1);

@@ -166,7 +166,6 @@ void ends_check(struct world *w)
 		waits_check(w);
 	if (run.scenario->away != 0 && run.plan->n == 0)
 		fault_unlink(w, run.scenario->away, 3600 * SEC);
-	unsigned keys = run.scenario->keys != 0 ? run.scenario->keys : 1;
-	for (unsigned k = 0; k < keys && !w->over; k++)
+	for (unsigned k = 0; k < w->keys && !w->over; k++)
 		lock_free_key(w, k);
 }

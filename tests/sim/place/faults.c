@@ -100,7 +100,7 @@ static enum fault_kind fault_at(struct world *w, unsigned kind, unsigned from, u
 		.to = (uint8_t)to,
 		.nth = ++run.nth[kind][from][to]};
 	run.point[run.points++] = p;
-	if (run.is_trunk && run.struck == run.plan->n)
+	if (run.is_trunk && !run.is_covered && run.struck == run.plan->n)
 		trunk_stand(p);
 	for (unsigned i = 0; i < run.plan->n; i++) {
 		char text[POINT_TEXT_MAX];
@@ -109,6 +109,7 @@ static enum fault_kind fault_at(struct world *w, unsigned kind, unsigned from, u
 		run.struck++;
 		run.striking = trouble_begins(w, TROUBLE_FAULT);
 		run.last_struck = run.points;
+		run.struck_at = w->now;
 		TRACE(w, "*** %s: %s", point_text(p, text), faults[run.plan->f[i].kind].name);
 		return (enum fault_kind)run.plan->f[i].kind;
 	}

@@ -23,7 +23,8 @@ static const char help[] =
 	"  --masters 3|5        of the cluster (3, unless the scenario has more)\n"
 	"  --kinds NAME,...     these faults (all but old)\n"
 	"  --after FAULTS       every run has these faults, and up to N in all\n"
-	"  --part K/N           with more than one fault: every Nth first one, from the Kth on\n"
+	"  --part K/N           with more than one fault: the Kth of N parts of about one size\n"
+	"  --whole              no run ends because another one has been in its state\n"
 	"  --seconds S          of processor time for each scenario (no limit)\n"
 	"  --progress           say how far it is, after each second of processor time\n"
 	"  --first              stop at the first violation\n"
@@ -112,10 +113,10 @@ static int run_all(const struct scenario *s, const struct arguments *a)
 	run_build(s, a->search.masters, false);
 	search_run(&a->search, &r);
 	double seconds = (double)r.cpu_ns / 1e9;
-	(void)printf("%-20s %4u points %8" PRIu64 " runs %6.1f s %6.0f runs/s  %" PRIu64
+	(void)printf("%-20s %4u points %8" PRIu64 " runs %3.0f %% merged %6.1f s  %" PRIu64
 		     " violations%s\n",
-		s->name, r.points, r.runs, seconds, (double)r.runs / seconds, r.found,
-		r.cut_short ? " (cut short)" : "");
+		s->name, r.points, r.runs, 100.0 * (double)r.merged / (double)r.runs, seconds,
+		r.found, r.cut_short ? " (cut short)" : "");
 	return (int)r.worst;
 }
 
@@ -131,6 +132,8 @@ static int in_a_child(int (*work)(const struct scenario *s, const struct argumen
 			usage("there is no rule of the name ", a->mutant);
 		int status = work(s, a);
 		(void)fflush(stdout);
+		if (a->table == NULL)
+			exit(status); /* a build that gathers a profile writes it now */
 		_exit(status);
 	}
 	int status = 0;
@@ -258,9 +261,10 @@ static void parse(struct arguments *a, int argc, char **argv)
 	static const struct option names[] = {{"scenario", 1, NULL, 's'}, {"depth", 1, NULL, 'd'},
 		{"masters", 1, NULL, 'M'}, {"fixed-masters", 0, NULL, 'x'}, {"kinds", 1, NULL, 'k'},
 		{"after", 1, NULL, 'a'}, {"seconds", 1, NULL, 'S'}, {"part", 1, NULL, 'n'},
-		{"first", 0, NULL, '1'}, {"progress", 0, NULL, 'P'}, {"mutant", 1, NULL, 'm'},
-		{"faults", 1, NULL, 'f'}, {"trace", 0, NULL, 't'}, {"points", 0, NULL, 'p'},
-		{"table", 1, NULL, 'T'}, {"list", 0, NULL, 'l'}, {"help", 0, NULL, 'h'}, {0}};
+		{"whole", 0, NULL, 'w'}, {"first", 0, NULL, '1'}, {"progress", 0, NULL, 'P'},
+		{"mutant", 1, NULL, 'm'}, {"faults", 1, NULL, 'f'}, {"trace", 0, NULL, 't'},
+		{"points", 0, NULL, 'p'}, {"table", 1, NULL, 'T'}, {"list", 0, NULL, 'l'},
+		{"help", 0, NULL, 'h'}, {0}};
 	int c;
 	*a = (struct arguments){.search = {.depth = 1,
 					.masters = 3,
@@ -284,6 +288,8 @@ static void parse(struct arguments *a, int argc, char **argv)
 				number("--seconds takes a number, not ", optarg, 1u << 30);
 		else if (c == 'n')
 			parse_part(&a->search, optarg);
+		else if (c == 'w')
+			a->search.whole = true;
 		else if (c == '1')
 			a->search.first_only = true;
 		else if (c == 'P')

@@ -28,7 +28,7 @@ enum point_kind {
 	POINT_KINDS = 64,
 };
 
-enum { POINTS_MAX = 4096, POINT_TEXT_MAX = 48 };
+enum { POINTS_MAX = 16384, POINT_TEXT_MAX = 48 };
 
 const char *point_text(struct point p, char ret[POINT_TEXT_MAX]);
 /* Reads "RELEASE 2->3 #1" or "node 2 tick #4"; returns what follows, NULL if it is neither. */
@@ -146,7 +146,6 @@ struct scenario {
 	uint16_t faults_ms; /* no fault strikes later than that; 0: at any time */
 	uint8_t masters;    /* 0: 3 */
 	uint8_t nodes;      /* 0: the masters only */
-	uint8_t keys;       /* 0: 1 */
 	uint8_t slots;      /* 0: 1 */
 	uint8_t delay_ms;   /* of a message; 0: 1 */
 	uint8_t slow_nodes; /* a bit per node whose clock runs slow; the others run fast */
@@ -163,12 +162,21 @@ struct scenario {
 
 extern const struct scenario scenarios[]; /* the last one has no name */
 
+/* What follows from the acts of a scenario. */
+struct traits {
+	unsigned keys;
+	bool replicas, waiters;
+};
+
 /* ---- script.c: clients and operators do what the scenario says ---- */
 
 /* Hooks of the simulator. */
 void script_wake(struct world *w, unsigned client);
 void script_operate(struct world *w);
 void script_begin(struct world *w);
+struct traits script_traits(const struct scenario *s);
+/* Has an operator anything left to do? */
+bool script_operates(void);
 
 /* ---- run.c ---- */
 
@@ -196,12 +204,18 @@ enum { TROUBLES_MAX = 16 };
 /* What is known of the run that is under way. */
 struct run {
 	const struct scenario *scenario;
+	struct traits traits;
 	const struct plan *plan;
 	uint64_t start; /* 0: the cluster is still being built */
 	unsigned points;
 	unsigned struck;      /* how many faults of the plan have struck */
 	unsigned last_struck; /* index of the last point at which one did, + 1 */
 	bool is_trunk;        /* it stands still at each point after that */
+	bool may_merge;       /* it ends in a state that another run has been in */
+	bool is_covered;      /* it was in such a state, and goes on to be compared */
+	bool strayed;         /* and has come to another end than the run before it */
+	bool merged;          /* it has ended in such a state */
+	uint64_t struck_at;   /* when the last fault struck */
 	jmp_buf failed_check; /* where a failed check ends the run */
 	/* script.c */
 	unsigned next[ACTORS], tries[ACTORS];
@@ -244,11 +258,23 @@ void trunk_build(void);
 void trunk_begin(const struct plan *p);
 /* Goes on to the next point. False: the run has ended. */
 bool trunk_next(struct point *ret);
+/* Of the trunk itself, when it has ended. */
+enum verdict_of_run trunk_verdict(void);
 /* From the point at which the trunk stands: runs to the end with the fault that has been added to
  * the plan there. Before the trunk goes on, the plan has to be what it was. */
 enum verdict_of_run trunk_branch(void);
 /* Called by the run. */
 void trunk_stand(struct point p);
+
+/* ---- seen.c: states that runs have been in ---- */
+
+/* Room for 2^@bits states. Only the first call counts. Without one every run goes to its end. */
+void seen_build(unsigned bits);
+/* A trunk or a branch begins. */
+void seen_begin(void);
+/* Between two events of the script; at its end. True: the run can end. */
+bool seen_before(struct world *w);
+bool seen_at_end(struct world *w);
 
 /* ---- trouble.c ---- */
 
@@ -259,12 +285,21 @@ void trouble_ends(const struct world *w, unsigned index);
 /* A holder has extended its lock. */
 void trouble_extended(const struct world *w, unsigned client);
 
+#define LENIENCE_MAX ((UINT64_C(1) << 40) - 1)
+/* How much the questions at the end will excuse. A run that passes with less has
+ * passed for one with more. @more_faults: one may still strike. */
+uint64_t trouble_lenience(const struct world *w, bool more_faults);
+/* A hash of all else that the troubles so far do to the rest of the run. */
+uint64_t trouble_print(const struct world *w);
+
 /* ---- waits.c ---- */
 
 /* True time by which the key is free of all leases that clients were told of, or may have got, in
  * answers before @before. */
 uint64_t waits_held_until(const struct world *w, unsigned key, uint64_t before);
 void waits_check(struct world *w);
+/* Has a waiter had its answer too late? */
+bool waits_were_long(const struct world *w);
 
 /* ---- ends.c ---- */
 void ends_check(struct world *w);

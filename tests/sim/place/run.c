@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { BOOT_MS = 60 };
+enum { BOOT_MS = 60, LOOK_EVENTS = 32 /* take some times as long as a fingerprint */ };
 
 struct run run;
 static struct world *world;
@@ -110,7 +110,8 @@ void run_build(const struct scenario *s, unsigned masters, bool trace)
 	prng_seed(&w->rng, 1);
 	w->now = 1000 * MS;
 	w->churn = s->membership;
-	w->keys = KEYS_MAX;
+	w->copies = script_traits(s).replicas;
+	w->keys = script_traits(s).keys;
 	w->clients = CLIENTS_MAX;
 	choose_masters(w, s, masters);
 	configure(w, s);
@@ -139,6 +140,7 @@ static void begin(struct world *w, const struct plan *p)
 	const struct scenario *s = run.scenario;
 	memset(&run, 0, offsetof(struct run, point));
 	run.scenario = s;
+	run.traits = script_traits(s);
 	run.plan = p;
 	run.start = w->now;
 	for (unsigned i = 0; i < w->n; i++)
@@ -153,11 +155,51 @@ void run_begin(const struct plan *p)
 	begin(world, p);
 }
 
+/* When the run looks next whether its state is known. All runs look at the same moments; a branch
+ * the more seldom, the longer ago its fault struck. */
+static uint64_t next_look(const struct world *w)
+{
+	uint64_t step = run.is_trunk ? MS : 2 * MS;
+	while (!run.is_trunk && 2 * step < w->now - run.struck_at)
+		step *= 2;
+	uint64_t next = w->items > 0 && world_next_at(w) > w->now ? world_next_at(w) : w->now + 1;
+	return (next + step - 1) / step * step;
+}
+
+/* Runs merge most often right after their fault. A trunk saves many runs when it does. */
+static bool look_pays(const struct world *w, uint64_t events)
+{
+	bool eager = run.is_trunk || w->now <= run.struck_at + 4 * MS;
+	return events >= (eager ? 1 : LOOK_EVENTS);
+}
+
+/* False: it has come to a state from which another run has gone on. */
+static bool run_script(struct world *w)
+{
+	uint64_t end = run.start + run.scenario->ms * MS, looked = 0;
+	while (!w->over && w->now < end) {
+		uint64_t look = next_look(w);
+		world_run(w, look < end ? look : end, UINT64_MAX);
+		if (!run.may_merge || run.struck < run.plan->n || w->over)
+			continue;
+		if (w->now == end)
+			return !seen_at_end(w);
+		if (!look_pays(w, w->events - looked))
+			continue;
+		if (seen_before(w))
+			return false;
+		looked = w->events;
+	}
+	return true;
+}
+
 enum verdict_of_run run_to_end(void)
 {
 	struct world *w = world;
 	if (setjmp(run.failed_check) == 0) {
-		world_run(w, run.start + run.scenario->ms * MS, UINT64_MAX);
+		run.merged = !run_script(w);
+		if (run.merged)
+			return RUN_OK;
 		if (!w->over && run.plan->n == 0 && run.refused)
 			violation(w, RUN_STUCK,
 				"refused: nothing went wrong, and a client waited in vain");

@@ -145,7 +145,7 @@ const struct scenario scenarios[] = {
 		.acts = ACTS{{0, A, LOCK, 1, 390}, {5, B, READ, 2}, {6, B, WRITE, 2},
 			{20, OPERATOR, RESTART, 3}, {110, C, READ, 3}, {120, C, WRITE, 3},
 			{130, D, READ, 1}, {0}}},
-	{"two-keys", "keys that share a tombstone", .ms = 250, .keys = 2,
+	{"two-keys", "keys that share a tombstone", .ms = 250,
 		.acts = ACTS{{0, A, LOCK, 1, 100}, {0, B, LOCK, 2, 100, .key = 1},
 			{6, A, RELEASE, 1}, {8, C, READ, 3}, {10, B, RELEASE, 3, .key = 1},
 			{12, C, LOCK, 3, 50, 1}, {0}}},
@@ -259,7 +259,7 @@ const struct scenario scenarios[] = {
 	{"rolling",
 		"nodes restart in good order, one after another, while one lock is held and others "
 		"come and go",
-		.ms = 500, .keys = 2, .max_lease_ms = 3000,
+		.ms = 500, .max_lease_ms = 3000,
 		.acts = ACTS{{0, OPERATOR, SHUTDOWN, 3, 60}, {10, A, LOCK, 1, 1500},
 			{62, OPERATOR, SHUTDOWN, 2, 60}, {75, B, LOCK, 1, 100, 3, .key = 1},
 			{95, B, RELEASE, 1, .key = 1}, {0}}},

@@ -209,6 +209,8 @@ void script_wake(struct world *w, unsigned client)
 
 /* ---- operators ---- */
 
+#define LOOK_NS (2 * MS)
+
 /* An operator repeats SETNODES until it succeeds. */
 static void set_nodes(struct world *w, unsigned who, const struct act *a)
 {
@@ -271,14 +273,30 @@ static void operate(struct world *w, unsigned who)
 	act_over(who);
 }
 
+bool script_operates(void)
+{
+	return next_act(OPERATOR) != NULL || next_act(OPERATOR_2) != NULL;
+}
+
+/* Operators look every LOOK_NS, from the time of the next act on. */
+static uint64_t next_look(const struct world *w)
+{
+	uint64_t due = UINT64_MAX;
+	for (unsigned who = OPERATOR; who < ACTORS; who++)
+		if (next_act(who) != NULL && after(next_act(who)->at) < due)
+			due = after(next_act(who)->at);
+	uint64_t looks = due > w->now ? (due - w->now - 1) / LOOK_NS : 0;
+	return w->now + (looks > 1 ? looks : 1) * LOOK_NS;
+}
+
 void script_operate(struct world *w)
 {
 	if (w->calm || run.start == 0)
 		return;
 	operate(w, OPERATOR);
 	operate(w, OPERATOR_2);
-	if (next_act(OPERATOR) != NULL || next_act(OPERATOR_2) != NULL)
-		world_push(w, w->now + 2 * MS, ITEM_FAULT, 0, 0, 0);
+	if (script_operates())
+		world_push(w, next_look(w), ITEM_FAULT, 0, 0, 0);
 }
 
 void script_begin(struct world *w)
@@ -286,4 +304,15 @@ void script_begin(struct world *w)
 	for (unsigned i = 0; i < w->clients; i++)
 		world_push(w, w->now, ITEM_WAKE, 0, i, ++w->client[i].gen);
 	world_push(w, w->now, ITEM_FAULT, 0, 0, 0);
+}
+
+struct traits script_traits(const struct scenario *s)
+{
+	struct traits t = {.keys = 1};
+	for (const struct act *a = s->acts; a->what != END; a++) {
+		t.keys = a->key < t.keys ? t.keys : a->key + 1U;
+		t.replicas |= a->replicas != 0;
+		t.waiters |= a->what == LOCK_WAIT;
+	}
+	return t;
 }

@@ -7,13 +7,14 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { RULES_MAX = 64, RULE_TEXT_MAX = 32, COMPARED_RUNS = 1000 };
+enum { RULES_MAX = 64, RULE_TEXT_MAX = 32, COMPARED_RUNS = 500, STATE_BITS_MAX = 24 };
 
 static const struct search *search;
 static struct search_result *result;
 static uint64_t end_cpu_ns, told_cpu_ns;
 static char rules[RULES_MAX][RULE_TEXT_MAX];
 static unsigned n_rules;
+static uint64_t whole_runs; /* branches that went to their end */
 
 uint64_t search_cpu_ns(void)
 {
@@ -59,17 +60,21 @@ static bool is_over(void)
 	return result->cut_short;
 }
 
-/* Returns true if nothing went wrong in the run that has just ended. */
-static bool judge(const struct plan *p, enum verdict_of_run verdict)
+static void found(const struct plan *p, enum verdict_of_run verdict)
 {
-	result->runs++;
-	result->events += run_events();
-	if (verdict == RUN_OK || p->n < result->depth)
-		return verdict == RUN_OK; /* shorter plans have been counted before */
 	result->found++;
 	if (verdict > result->worst)
 		result->worst = verdict;
 	report(p, verdict);
+}
+
+/* Returns true if nothing went wrong in the run that has just ended. */
+static bool judge(const struct plan *p, enum verdict_of_run verdict)
+{
+	result->runs++;
+	if (verdict == RUN_OK || p->n < result->depth)
+		return verdict == RUN_OK; /* shorter plans have been counted before */
+	found(p, verdict);
 	return false;
 }
 
@@ -78,7 +83,7 @@ static void compare_with_whole(const struct plan *p, enum verdict_of_run verdict
 {
 	char text[PLAN_TEXT_MAX];
 	uint64_t hash = run_hash();
-	if (run_plan(p) == verdict && run_hash() == hash)
+	if (run.strayed || (run_plan(p) == verdict && run_hash() == hash))
 		return;
 	(void)printf("%s: a branch differs from the whole run: %s\n", run.scenario->name,
 		plan_text(p, text));
@@ -90,7 +95,8 @@ static void try_last_fault(struct plan *p, struct placed f)
 {
 	p->f[p->n++] = f;
 	enum verdict_of_run verdict = trunk_branch();
-	if (!judge(p, verdict) || result->runs % COMPARED_RUNS == 0)
+	result->merged += run.merged;
+	if (!judge(p, verdict) || (!run.merged && ++whole_runs % COMPARED_RUNS == 0))
 		compare_with_whole(p, verdict);
 	p->n--;
 }
@@ -110,40 +116,55 @@ static void place_last_fault(struct plan *p)
 		for (unsigned k = 0; k < FAULT_KINDS && !is_over(); k++)
 			if (fits(k, at))
 				try_last_fault(p, (struct placed){at, (uint8_t)k});
+	if (!result->cut_short && trunk_verdict() != RUN_OK)
+		found(p, trunk_verdict());
 }
 
-/* Does the search leave the plans that go on from this first fault to another part? */
-static bool is_elsewhere(const struct plan *p)
+/* Does the search leave the plans that go on from @p with a fault at point @i of @n to another
+ * part? A part is a range of points, for neighbours often end in the same state. The earlier the
+ * point, the more plans there are, and the shorter the range. */
+static bool is_elsewhere(const struct plan *p, uint64_t i, uint64_t n)
 {
-	static uint64_t firsts;
-	bool first = p->n == search->after.n + 1 && result->depth > p->n;
-	return first && search->parts > 1 && firsts++ % search->parts != search->part - 1;
+	if (p->n != search->after.n || search->parts <= 1)
+		return false;
+	return search->parts * (n * n - (n - i) * (n - i)) / (n * n) != search->part - 1;
+}
+
+/* About as many states as the search will note. */
+static unsigned state_bits(unsigned points)
+{
+	unsigned per_fault = 35 - (unsigned)__builtin_clz(points + 1);
+	unsigned bits = 1 + (search->depth - search->after.n) * per_fault;
+	return bits < STATE_BITS_MAX ? bits : STATE_BITS_MAX;
 }
 
 /* Tries every plan that goes on from @p with @more faults. */
 static void extend_plan(struct plan *p, unsigned more)
 {
-	if (is_elsewhere(p) || !judge(p, run_plan(p)) || more == 0 || is_over())
+	bool passed = judge(p, run_plan(p));
+	if (p->n == 0)
+		result->points = run.points;
+	if (!passed || more == 0 || is_over())
 		return;
 	unsigned first = run.last_struck, n = run.points;
-	if (p->n == 0)
-		result->points = n;
+	CHECK(n < POINTS_MAX); /* or later ones would be left out */
 	if (more == 1) {
+		if (!search->whole)
+			seen_build(state_bits(n));
 		place_last_fault(p);
 		return;
 	}
 	struct point *point = malloc((n + 1) * sizeof *point);
 	CHECK(point != NULL);
 	memcpy(point, run.point, n * sizeof *point);
-	p->n++;
 	for (unsigned i = first; i < n && !is_over(); i++)
 		for (unsigned k = 0; k < FAULT_KINDS && !is_over(); k++) {
-			if (!fits(k, point[i]))
+			if (!fits(k, point[i]) || is_elsewhere(p, i - first, n - first))
 				continue;
-			p->f[p->n - 1] = (struct placed){point[i], (uint8_t)k};
+			p->f[p->n++] = (struct placed){point[i], (uint8_t)k};
 			extend_plan(p, more - 1);
+			p->n--;
 		}
-	p->n--;
 	free(point);
 }
 

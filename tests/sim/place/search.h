@@ -10,12 +10,13 @@ struct search {
 	bool progress;        /* prints how far it is after each second of processor time */
 	bool first_only;      /* ends with the first violation */
 	struct plan after;    /* every plan begins with these faults */
-	unsigned part, parts; /* plans of two faults and more: every @parts-th first one, from
-			       * the @part-th on; 0: all */
+	bool whole;           /* no run ends in a known state */
+	unsigned part, parts; /* of the plans of two faults and more, by their first one; 0: all */
 };
 
 struct search_result {
-	uint64_t runs, found, events, cpu_ns;
+	uint64_t runs, found, cpu_ns;
+	uint64_t merged; /* runs that ended in a state that another one had been in */
 	unsigned points; /* of the run without a fault */
 	unsigned depth;  /* faults of the plans tried last */
 	enum verdict_of_run worst;

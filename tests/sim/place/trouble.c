@@ -75,3 +75,31 @@ void trouble_extended(const struct world *w, unsigned client)
 	if (w->now >= end && run.extended_at[client] == 0)
 		run.extended_at[client] = w->now;
 }
+
+uint64_t trouble_lenience(const struct world *w, bool more_faults)
+{
+	uint64_t end = run.start;
+	if (run.crowded)
+		return LENIENCE_MAX;
+	if (!more_faults && !script_operates() && !run.traits.waiters)
+		return 0;
+	for (unsigned i = 0; i < run.troubles; i++)
+		if (run.trouble[i].kind == TROUBLE_FAULT && run.trouble[i].end > end)
+			end = run.trouble[i].end;
+	return end - run.start < LENIENCE_MAX ? end - run.start : LENIENCE_MAX - 1;
+}
+
+uint64_t trouble_print(const struct world *w)
+{
+	uint64_t script_end = run.start + run.scenario->ms * MS;
+	uint64_t print = run.traits.waiters && waits_were_long(w);
+	for (unsigned i = 0; i < run.troubles; i++) {
+		const struct trouble *t = &run.trouble[i];
+		bool waited_for = t->end > script_end && t->end < script_end + 10 * SEC;
+		bool excuses = t->kind == TROUBLE_RESTART ||
+			       (t->kind != TROUBLE_FAULT && run.traits.waiters);
+		if (waited_for || excuses)
+			print = hash_mix(print, t->end);
+	}
+	return print;
+}

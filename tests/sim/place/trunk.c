@@ -52,7 +52,8 @@ void trunk_begin(const struct plan *p)
 {
 	is_marked = false;
 	run_begin(p);
-	run.is_trunk = true;
+	run.is_trunk = run.may_merge = true;
+	seen_begin();
 	CHECK(getcontext(&trunk->run) == 0);
 	trunk->run.uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_BYTES};
 	trunk->run.uc_link = &search;
@@ -82,6 +83,12 @@ bool trunk_next(struct point *ret)
 	return !trunk->ended;
 }
 
+enum verdict_of_run trunk_verdict(void)
+{
+	CHECK(trunk->ended);
+	return trunk->verdict;
+}
+
 enum verdict_of_run trunk_branch(void)
 {
 	if (is_marked)
@@ -89,6 +96,7 @@ enum verdict_of_run trunk_branch(void)
 	else
 		mark();
 	run.is_trunk = false;
+	seen_begin();
 	go_on();
 	CHECK(trunk->ended);
 	return trunk->verdict;

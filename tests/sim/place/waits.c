@@ -54,23 +54,39 @@ uint64_t waits_held_until(const struct world *w, unsigned key, uint64_t before)
 	return until;
 }
 
+/* For how long the key was free, and all was in order, while @r waited. */
+static uint64_t waited_in_vain(const struct world *w, const struct record *r)
+{
+	if (!r->wait || (r->done && r->optional) || r->outcome == OUT_NOTREADY)
+		return 0; /* the client lost its connection, and with it its place */
+	uint64_t end = r->done ? r->end : w->now;
+	uint64_t free_at = waits_held_until(w, r->key, end);
+	free_at = r->begin > free_at ? r->begin : free_at;
+	for (unsigned t = 0; t < run.troubles; t++)
+		if (run.trouble[t].begin < end && run.trouble[t].end > free_at)
+			free_at = run.trouble[t].end;
+	return end > free_at ? end - free_at : 0;
+}
+
+bool waits_were_long(const struct world *w)
+{
+	const struct history *h = &w->history;
+	for (uint32_t i = 0; i < h->records; i++)
+		if (h->record[i].done && waited_in_vain(w, &h->record[i]) > SERVED_WITHIN)
+			return true;
+	return false;
+}
+
 void waits_check(struct world *w)
 {
 	const struct history *h = &w->history;
 	for (uint32_t i = 0; i < h->records && !w->over; i++) {
 		const struct record *r = &h->record[i];
-		if (!r->wait || (r->done && r->optional) || r->outcome == OUT_NOTREADY)
-			continue; /* the client lost its connection, and with it its place */
-		uint64_t end = r->done ? r->end : w->now;
-		uint64_t free_at = waits_held_until(w, r->key, end);
-		free_at = r->begin > free_at ? r->begin : free_at;
-		for (unsigned t = 0; t < run.troubles; t++)
-			if (run.trouble[t].begin < end && run.trouble[t].end > free_at)
-				free_at = run.trouble[t].end;
-		if (end > free_at + SERVED_WITHIN)
+		uint64_t ns = waited_in_vain(w, r);
+		if (ns > SERVED_WITHIN)
 			violation(w, RUN_STUCK,
 				"waiter: client %u waits for key %u, which has been free for "
 				"%" PRIu64 " ms",
-				r->client, r->key, (end - free_at) / MS);
+				r->client, r->key, ns / MS);
 	}
 }

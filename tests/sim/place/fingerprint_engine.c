@@ -1,0 +1,205 @@
+/* The part of a fingerprint that one engine makes. */
+#include "fingerprint.h"
+
+enum { QUESTION_SHIFT = 16 /* as in recovery.c */ };
+
+uint64_t print_question(const struct engine *asker, uint64_t req)
+{
+	return req == 0 ? 0 : ((asker->recovery.job_seq + 1) << QUESTION_SHIFT) - req;
+}
+
+/* Which entry is in which list follows from the entries, when there are as few as here. */
+static void print_wheel(struct print *p, const struct wheel *w)
+{
+	PRINT_FIELDS(p, w, tick, busy);
+}
+
+static void print_entry(struct print *p, const struct engine *e, const struct lease *l)
+{
+	PRINT_FIELDS(p, l, token, since_ns);
+	print_word(p, l->wheel.prev & WHEEL_HEAD ? l->wheel.prev : l->wheel.prev != 0);
+	PRINT_FIELDS(p, l, key_bytes, reports);
+	print_bytes(p, l->data, (size_t)l->key_bytes + l->value_bytes);
+	print_text(p, name_at(e, l->name));
+	print_word(p, l->side != 0);
+	if (l->side == 0)
+		return;
+	const struct side *side = arena_at(&e->table.arena, l->side);
+	PRINT_FIELDS(p, side, vb, unclear);
+	print_word(p, side->probe);
+	if (side->probe == 0)
+		return;
+	const struct probe *probe = &e->recovery.probes[side->probe - 1];
+	PRINT(p, probe->uid);
+	PRINT_FIELDS(p, probe, round, holds);
+}
+
+static void print_tombs(struct print *p, const struct tombs *t)
+{
+	print_bytes(p, t->buckets, t->n_buckets * sizeof *t->buckets);
+	PRINT_FIELDS(p, t, generation, rotate_ns);
+	PRINT(p, t->touched);
+	for (unsigned i = 0; i < t->slots; i++) {
+		print_word(p, t->floors[i]);
+		print_word(p, t->gen_max[0][i]);
+		print_word(p, t->gen_max[1][i]);
+		print_word(p, t->early_until_ns[i]);
+	}
+}
+
+static void print_table(struct print *p, const struct engine *e)
+{
+	const struct table *t = &e->table;
+	CHECK(t->leases.n_segments == 1);
+	print_word(p, t->leases.count);
+	for (unsigned i = 0, left = (unsigned)t->leases.count; left > 0; i++) {
+		if (t->leases.segments[i].hash == 0)
+			continue;
+		print_entry(p, e, lease_at(e, (uint32_t)t->leases.segments[i].value));
+		left--;
+	}
+	print_wheel(p, &t->wheel);
+	print_tombs(p, &t->tombs);
+	for (unsigned i = 0; i < RELEASES_NOTED; i++)
+		if (t->releases.noted[i].token != 0)
+			PRINT(p, t->releases.noted[i]);
+	print_word(p, t->n_aborted);
+	for (uint32_t i = 0; i < t->n_aborted; i++)
+		PRINT(p, t->aborted[(t->aborted_head + i) % ABORTED_MAX]);
+}
+
+static void print_masters(struct print *p, const struct masters *m)
+{
+	PRINT_FIELDS(p, m, majority, index_of[NODES_MAX]);
+	PRINT_FIELDS(p, m, links_up, linked[NODES_MAX]);
+	PRINT_FIELDS(p, m, unlinked_ns[1], unlinked_ns[NODES_MAX]);
+	PRINT_FIELDS(p, m, configs, there_before);
+}
+
+static void print_job(struct print *p, const struct engine *e, const struct slot_job *j)
+{
+	print_word(p, j->state);
+	if (j->state == JOB_NONE)
+		return;
+	PRINT_FIELDS(p, j, kind, news_ns);
+	for (unsigned i = 0; i <= e->cfg.n_masters; i++) {
+		print_word(p, print_question(e, j->pulls[i].req));
+		PRINT_FIELDS(p, &j->pulls[i], asked_ns, key);
+	}
+}
+
+static void print_recovery(struct print *p, const struct engine *e)
+{
+	PRINT_FIELDS(p, &e->recovery, slot_state, due_ns);
+	for (unsigned i = 0; i < SLOT_JOBS; i++)
+		print_job(p, e, &e->recovery.jobs[i]);
+	const struct repair *repairs = (const void *)e->repairs.pool;
+	PRINT_FIELDS(p, &e->repairs, used, of_pass);
+	if (e->repairs.used != 0)
+		print_wheel(p, &e->repairs.wheel);
+	for (uint32_t i = 0; i < e->repairs.touched; i++) {
+		if (repairs[i].state == REPAIR_FREE)
+			continue;
+		print_word(p, i);
+		PRINT_FIELDS(p, &repairs[i], wheel, uid);
+		PRINT(p, repairs[i].round);
+		PRINT_FIELDS(p, &repairs[i], key_bytes, rival);
+	}
+}
+
+static void print_answer(struct print *p, const struct engine *e, const struct answer *a)
+{
+	PRINT_FIELDS(p, a, node, value_bytes);
+	PRINT_FIELDS(p, a, uid, held_ns);
+	if (a->block != 0)
+		print_bytes(p, arena_at(&e->table.arena, a->block),
+			(size_t)a->value_bytes + a->name_bytes);
+}
+
+static void print_op(struct print *p, const struct engine *e, const struct op *op)
+{
+	/* A free one may still be in the wheel, and its rounds go on counting. */
+	PRINT(p, op->wheel);
+	print_word(p, op->wheel.prev != 0 ? op->wheel_ns : 0);
+	print_word(p, (uint64_t)op->round << 32 | op->q_next);
+	print_word(p, op->state);
+	if (op->state == OPS_FREE)
+		return;
+	PRINT_FIELDS(p, op, config, uid);
+	PRINT_FIELDS(p, op, prev, held_ns);
+	print_text(p, op->key);
+	print_text(p, op->value);
+	print_text(p, op->new_value);
+	print_text(p, op->client);
+	for (unsigned i = 0; i < MASTERS_MAX; i++)
+		if (op->told >> i & 1)
+			print_answer(p, e, &op->answers[i]);
+}
+
+static void print_ops(struct print *p, const struct engine *e)
+{
+	PRINT_FIELDS(p, &e->ops, free, touched);
+	PRINT_FIELDS(p, &e->ops, run_head, run_tail);
+	print_wheel(p, &e->ops.wheel);
+	for (uint32_t i = 0; i < e->ops.touched; i++)
+		print_op(p, e, op_at(e, i));
+}
+
+static void print_queues(struct print *p, const struct engine *e)
+{
+	const struct tickets *t = &e->tickets;
+	PRINT_FIELDS(p, &e->queues, free, n_observers);
+	print_bytes(p, e->queues.pool, e->queues.touched * sizeof *e->queues.pool);
+	PRINT_FIELDS(p, t, head, lost[NODES_MAX]);
+	PRINT_FIELDS(p, t, mute[1], mute[NODES_MAX]);
+	print_bytes(p, t->pool, t->touched * sizeof *t->pool);
+	if (t->used != 0)
+		print_wheel(p, &t->wheel);
+}
+
+/* Of a master's last message it matters only whether it is recent, and newer than the question. */
+static void print_silence(struct print *p, const struct engine *e, const struct engine_time *now)
+{
+	const struct master_silence *s = &e->silence;
+	print_word(p, s->due_ns);
+	for (unsigned id = 1; id <= NODES_MAX; id++) {
+		bool recent = now->slow_ns - s->heard_ns[id] < e->attempt_ns / 4;
+		print_word(p, recent ? s->heard_ns[id] : 0);
+		print_word(p, s->asked_ns[id] > s->heard_ns[id] ? s->asked_ns[id] : 0);
+	}
+	PRINT_FIELDS(p, s, silent[1], silent[NODES_MAX]);
+}
+
+/* Only where there are replicas. */
+static void print_logs(struct print *p, const struct engine *e)
+{
+	size_t slots = e->cfg.slots;
+	PRINT(p, e->now);
+	print_bytes(p, e->logs.slots, slots * sizeof *e->logs.slots);
+	for (size_t i = 0; i < slots; i++)
+		for (uint64_t n = e->logs.slots[i].first; n < e->logs.slots[i].next; n++)
+			PRINT(p, e->logs.records[i * LOG_RECORDS + n % LOG_RECORDS]);
+	print_bytes(p, e->logs.followers, slots * REPLICAS_MAX * sizeof(struct follower));
+	print_wheel(p, &e->logs.wheel);
+	PRINT_FIELDS(p, &e->logs, until_ns, n_followers);
+	print_bytes(p, e->copies.slots, slots * sizeof(struct copy));
+	print_wheel(p, &e->copies.wheel);
+	PRINT_FIELDS(p, &e->copies, queue_head, look_ns);
+}
+
+void print_engine(struct print *p, const struct engine *e, const struct engine_time *now)
+{
+	PRINT_FIELDS(p, &e->cfg, n_masters, replica);
+	PRINT_FIELDS(p, &e->cfg, cid, start_n);
+	print_word(p, e->status);
+	PRINT_FIELDS(p, e, rtt_ns, prng);
+	print_masters(p, &e->masters);
+	PRINT_FIELDS(p, &e->out, hlc, ceiling_asked);
+	print_table(p, e);
+	print_recovery(p, e);
+	print_ops(p, e);
+	print_queues(p, e);
+	print_silence(p, e, now);
+	if (run.traits.replicas)
+		print_logs(p, e);
+}
