@@ -77,6 +77,7 @@ unit_tests = [
     ['engine_turns', files('test_engine_turns.c'), [fixture, engine_dep]],
     ['release_same_value', files('test_release_same_value.c'), [fixture, engine_dep]],
     ['release_late', files('test_release_late.c'), [fixture, engine_dep]],
+    ['release_stale_copy', files('test_release_stale_copy.c'), [fixture, engine_dep]],
     ['waiter_among_deaf_masters', files('test_waiter_among_deaf_masters.c'), [fixture, engine_dep]],
     ['release_after_expiry', files('test_release_after_expiry.c'), [fixture, engine_dep]],
     ['release_in_doubt', files('test_release_in_doubt.c'), [fixture, engine_dep]],

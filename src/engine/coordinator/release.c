@@ -239,9 +239,26 @@ void release_voided(struct engine *e, struct op *op)
 		unknown_later(e, op);
 }
 
+/* Count the masters that acknowledged, but hold a later lock that the client may mean. The sticky
+ * coordinator has compared only its own copy, whose release it may have missed. It must not release
+ * the later lock instead: the client may have taken that after it gave up this request. */
+static unsigned count_later_locks(const struct engine *e, const struct op *op)
+{
+	bool prepared = op->goal == GOAL_RELEASE;
+	if (op->told == 0 || prepared || op->kind == OP_LAG)
+		return 0;
+	unsigned n = 0;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
+		const struct answer *a = &op->answers[i];
+		n += op->verdicts[i] == VERDICT_ACK && a->uid.n > op->uid.n &&
+		     release_is_of(e, op, a->uid.n, answer_value(e, a));
+	}
+	return n;
+}
+
 void release_answered(struct engine *e, struct op *op)
 {
-	unsigned acks = round_count(e, op, VERDICT_ACK);
+	unsigned acks = round_count(e, op, VERDICT_ACK) - count_later_locks(e, op);
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_ACK && (op->flags[i] & MSG_WAS_LIVE))
 			op->removed |= (uint16_t)(1u << i);

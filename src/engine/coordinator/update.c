@@ -19,7 +19,7 @@ static bool token_matches(const struct op *op, uint64_t token)
 	return !op->has_token || op->token == token;
 }
 
-static struct bytes answer_value(const struct engine *e, const struct answer *a)
+struct bytes answer_value(const struct engine *e, const struct answer *a)
 {
 	return a->block == 0 ? (struct bytes){0}
 			     : bytes_of(arena_at(&e->table.arena, a->block), a->value_bytes);

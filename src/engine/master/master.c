@@ -130,6 +130,8 @@ static bool on_release(
 		reply->flags |= MSG_WAS_LIVE;
 		ref = 0;
 	}
+	if (ref != 0 && lease_at(e, ref)->token > m->uid.n)
+		tell_value(e, lease_at(e, ref), reply); /* the client may mean this one */
 	if (m->op_id != 0)
 		releases_note(&e->table.releases, m->op_id, m->uid.n);
 	/* Where a rival's promise took the place of the lock, nothing ends here. */

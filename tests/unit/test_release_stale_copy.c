@@ -1,0 +1,164 @@
+/* Node 1 has granted a lock and has missed its release. The client holds the key again, with the
+ * same value, and asks node 1. Dangers: node 1 acts on its stale copy and says OK, while the lock
+ * stays as it is; an ordinary release is taken for such a one. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { TTL_MS = 60000, ROUND_MS = 1100 };
+
+static void isolate(struct fixture *f, unsigned id, bool cut)
+{
+	for (unsigned k = 1; k <= f->n; k++)
+		if (k != id)
+			fixture_cut(f, id, k, cut);
+}
+
+/* Masters 1 to @stale keep the first lock. The last master grants the second one, to @value. */
+static void lock_again(struct fixture *f, unsigned stale, const char *value)
+{
+	fixture_lock_ok(f, 1, "k", "me", TTL_MS);
+	for (unsigned id = 1; id <= stale; id++)
+		isolate(f, id, true);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, f->n, "k", "me")), OUT_OK);
+	fixture_lock_ok(f, f->n, "k", value, TTL_MS);
+	for (unsigned id = 1; id <= stale; id++)
+		isolate(f, id, false);
+}
+
+static enum outcome release(struct fixture *f)
+{
+	return fixture_outcome(f, fixture_release(f, 1, "k", "me"));
+}
+
+static enum outcome extend(struct fixture *f, const char *value)
+{
+	return fixture_outcome(f, fixture_extend(f, 2, "k", value, TTL_MS));
+}
+
+static void assert_repetition_releases(struct fixture *f)
+{
+	assert_int_equal(extend(f, "me"), OUT_OK);
+	assert_int_equal(release(f), OUT_OK);
+	fixture_lock_ok(f, 2, "k", "rival", TTL_MS);
+	fixture_free(f);
+}
+
+/* ---- the later lock is held ---- */
+
+static void stale_copy_is_no_release(void **state)
+{
+	(void)state;
+	for (unsigned n = 3; n <= 5; n++) {
+		struct fixture *f = fixture_new(n, NULL);
+		lock_again(f, (n - 1) / 2, "me");
+		assert_int_equal(release(f), OUT_UNKNOWN);
+		assert_repetition_releases(f);
+	}
+}
+
+/* Master 2 knows the later lock only as a promise, and master 3 does not answer. */
+static void promise_may_be_the_later_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lose(f, 3, 2, MSG_CONFIRM);
+	lock_again(f, 1, "me");
+	fixture_lose(f, 1, 3, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, 1, "k", "me");
+	fixture_run_ms(f, ROUND_MS);
+	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_UNKNOWN);
+	fixture_let_go(f);
+	assert_repetition_releases(f);
+}
+
+static void stale_copy_is_no_update(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	lock_again(f, 1, "me");
+	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "me", "new")), OUT_UNKNOWN);
+	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "me", "new")), OUT_OK);
+	assert_int_equal(extend(f, "new"), OUT_OK);
+	fixture_free(f);
+}
+
+static void later_lock_is_extended_and_broken(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	lock_again(f, 1, "me");
+	uint64_t token = fixture_reply(f, fixture_read(f, 3, "k", false))->token;
+	uint64_t tag = fixture_extend(f, 1, "k", "me", TTL_MS);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	assert_int_equal(fixture_reply(f, tag)->token, token);
+	tag = fixture_op(f, 1,
+		(struct op_request){.kind = OP_RELEASE,
+			.key = bytes_str("k"),
+			.token = token,
+			.has_token = true,
+			.any_value = true});
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	assert_int_equal(extend(f, "me"), OUT_NOTFOUND);
+	fixture_free(f);
+}
+
+/* ---- the client holds nothing afterwards ---- */
+
+static void later_lock_of_another_client_is_no_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	lock_again(f, 1, "rival");
+	assert_int_equal(release(f), OUT_OK);
+	assert_int_equal(extend(f, "rival"), OUT_OK);
+	fixture_free(f);
+}
+
+/* Master 2 has missed the lock and votes for a rival with the same value. It answers first. */
+static void vote_of_a_minority_is_no_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 2, "k", "me", TTL_MS);
+	fixture_run_ms(f, 1);
+	fixture_lose(f, 2, 0, MSG_TRYLOCK);
+	(void)fixture_lock(f, 2, "k", "me", TTL_MS);
+	assert_int_equal(release(f), OUT_OK);
+	fixture_free(f);
+}
+
+/* Node 2 has compared the value with a majority, so it releases the lock that was held then. The
+ * next lock comes before its RELEASE. */
+static void lock_after_the_comparison_is_no_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "me", TTL_MS);
+	fixture_delay(f, 2, 0, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, 2, "k", "me");
+	fixture_run_ms(f, 10);
+	assert_int_equal(release(f), OUT_OK);
+	fixture_lock_ok(f, 1, "k", "me", TTL_MS);
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	assert_int_equal(extend(f, "me"), OUT_OK);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(stale_copy_is_no_release),
+		cmocka_unit_test(promise_may_be_the_later_lock),
+		cmocka_unit_test(stale_copy_is_no_update),
+		cmocka_unit_test(later_lock_is_extended_and_broken),
+		cmocka_unit_test(later_lock_of_another_client_is_no_doubt),
+		cmocka_unit_test(vote_of_a_minority_is_no_doubt),
+		cmocka_unit_test(lock_after_the_comparison_is_no_doubt),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
