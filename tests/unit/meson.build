@@ -78,6 +78,7 @@ unit_tests = [
     ['release_same_value', files('test_release_same_value.c'), [fixture, engine_dep]],
     ['release_late', files('test_release_late.c'), [fixture, engine_dep]],
     ['release_stale_copy', files('test_release_stale_copy.c'), [fixture, engine_dep]],
+    ['release_not_found', files('test_release_not_found.c'), [fixture, engine_dep]],
     ['waiter_among_deaf_masters', files('test_waiter_among_deaf_masters.c'), [fixture, engine_dep]],
     ['release_after_expiry', files('test_release_after_expiry.c'), [fixture, engine_dep]],
     ['release_in_doubt', files('test_release_in_doubt.c'), [fixture, engine_dep]],
