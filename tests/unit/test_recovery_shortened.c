@@ -11,9 +11,9 @@
 
 enum { LEASE_MS = 30000, SHORT_MS = 4000 };
 
-static void shorten(struct fixture *f)
+static uint64_t begin_to_shorten(struct fixture *f)
 {
-	uint64_t tag = fixture_op(f, 1,
+	return fixture_op(f, 1,
 		(struct op_request){.kind = OP_EXTEND,
 			.key = bytes_str("k"),
 			.value = bytes_str("V"),
@@ -21,7 +21,11 @@ static void shorten(struct fixture *f)
 			.ttl_ms = SHORT_MS,
 			.has_ttl = true,
 			.exact = true});
-	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+}
+
+static void shorten(struct fixture *f)
+{
+	assert_int_equal(fixture_outcome(f, begin_to_shorten(f)), OUT_OK);
 }
 
 static void many_slots(struct engine_config *cfg)
@@ -60,10 +64,30 @@ static void test_comparison_keeps_a_lease_short(void **state)
 	is_free(f);
 }
 
+/* Only master 1 shortens the lease. Its holder hears UNKNOWN, and extends the older version at the
+ * other two. Master 2 restarts, and hears what it would hear after a SHORTEN that master 3 has
+ * missed: a new version that ends soon, and an old one that lasts. */
+static void test_recovery_keeps_the_end_of_an_older_version(void **state)
+{
+	(void)state;
+	struct fixture *f = held();
+	fixture_lose(f, 1, 0, MSG_ACCEPT);
+	uint64_t tag = begin_to_shorten(f);
+	fixture_run_ms(f, 1100);
+	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_UNKNOWN);
+	fixture_lose(f, 2, 1, MSG_EXTEND);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 2, "k", "V", LEASE_MS)), OUT_OK);
+	fixture_resync(f, 2);
+	fixture_run_ms(f, SHORT_MS + 1000);
+	assert_int_equal(fixture_lock_at_last(f, 2, "k", "rival", 1000), OUT_HELD);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_comparison_keeps_a_lease_short),
+		cmocka_unit_test(test_recovery_keeps_the_end_of_an_older_version),
 	};
 	return cmocka_run_group_tests_name("recovery_shortened", tests, NULL, NULL);
 }
