@@ -135,6 +135,9 @@ static uint64_t lock_within_ms(const struct world *w)
 static void lock_free_key(struct world *w, unsigned k)
 {
 	struct client *c = &w->client[0];
+	/* A node that stood still may not have answered its last request yet. */
+	while (!is_idle(c) && !w->over)
+		run_for(w, MS);
 	uint64_t held = waits_held_until(w, k, w->now), within_ms = lock_within_ms(w);
 	if (run.crowded && held > w->now)
 		run_for(w, held - w->now);
