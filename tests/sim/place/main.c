@@ -41,7 +41,8 @@ static const char help[] =
 	"\n"
 	"  --table FILE         each line names a broken rule, a scenario and faults that show "
 	"it:\n"
-	"                       the run must fail, and pass when the rule is not broken\n"
+	"                       the run must fail, a search must find that, and the run must\n"
+	"                       pass when the rule is not broken\n"
 	"\n"
 	"Exit status: 0 nothing that must not happen, 1 wrong usage, 2 safety lost, 3 liveness "
 	"lost,\n"
@@ -153,6 +154,19 @@ static int run_quietly(const struct scenario *s, const struct arguments *a)
 	return run_once(s, a);
 }
 
+/* A search among the kinds of faults in the row: no run that would fail may be merged away. */
+static int search_quietly(const struct scenario *s, const struct arguments *from)
+{
+	struct arguments a = *from;
+	struct plan p;
+	if (freopen("/dev/null", "w", stdout) == NULL || plan_parse(a.faults, &p) != NULL)
+		return RUN_USAGE;
+	a.search = (struct search){.depth = p.n, .masters = a.search.masters, .first_only = true};
+	for (unsigned i = 0; i < p.n; i++)
+		a.search.kinds |= 1u << p.f[i].kind;
+	return run_all(s, &a);
+}
+
 /* A row is "RULE SCENARIO FAULTS". False: it is not true any more. */
 static bool check_row(char *row, const struct arguments *from)
 {
@@ -165,14 +179,16 @@ static bool check_row(char *row, const struct arguments *from)
 		usage("a row of the table is RULE SCENARIO FAULTS, not ", row);
 	a.faults = rest;
 	int broken = in_a_child(run_quietly, s, &a);
+	int searched = in_a_child(search_quietly, s, &a);
 	const char *rule = a.mutant;
 	a.mutant = NULL;
 	int whole = in_a_child(run_quietly, s, &a);
-	if (broken > RUN_USAGE && whole == RUN_OK)
+	if (broken > RUN_USAGE && searched > RUN_USAGE && whole == RUN_OK)
 		return true;
 	(void)printf("%s: --scenario %s --faults '%s' %s\n", rule, name, a.faults,
-		whole != RUN_OK ? "fails without a broken rule, or its faults do not strike"
-				: "does not show it any more");
+		whole != RUN_OK      ? "fails without a broken rule, or its faults do not strike"
+		: broken > RUN_USAGE ? "shows it, but a search does not"
+				     : "does not show it any more");
 	return false;
 }
 
