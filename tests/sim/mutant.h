@@ -46,6 +46,7 @@ enum mutant {
 	MUTANT_RELEASE_MINORITY, /* one acknowledgement is a release */
 	MUTANT_RELEASE_UNKNOWN_EARLY, /* UNKNOWN while it can still land */
 	MUTANT_RELEASE_ONCE,          /* a release is not repeated to masters that missed it */
+	MUTANT_RELEASE_OUTDATED,      /* a copy whose release was missed is taken for the lock */
 	MUTANT_BREAK_ANY,             /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,     /* one that was not taken is released, whoever has adopted it */
 	MUTANT_UPDATE_MINORITY,    /* one acknowledgement is a write */

@@ -34,6 +34,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_MINORITY] = "release-minority",
 	[MUTANT_RELEASE_UNKNOWN_EARLY] = "release-unknown-early",
 	[MUTANT_RELEASE_ONCE] = "release-once",
+	[MUTANT_RELEASE_OUTDATED] = "release-outdated",
 	[MUTANT_BREAK_ANY] = "break-any",
 	[MUTANT_GRANT_RELEASED] = "grant-released",
 	[MUTANT_UPDATE_MINORITY] = "update-minority",

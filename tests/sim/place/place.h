@@ -105,6 +105,7 @@ enum deed {
 	LOCK,
 	LOCK_WAIT,
 	TAKE,   /* LOCK IDEMPOTENT with the value of before, if the client may have lost the lock */
+	RELOCK, /* LOCK with the value that the client has just released */
 	EXTEND, /* once; with `until`: every `every` ms */
 	KEEP,   /* EXTEND, if the client may have lost the lock */
 	RELEASE,

@@ -75,6 +75,12 @@ const struct scenario scenarios[] = {
 		.ms = 400,
 		.acts = ACTS{{0, A, LOCK, 1, 300}, {10, A, RELEASE, 2}, {11, A, KEEP, 3, 300},
 			{12, A, TAKE, 1, 300}, {13, B, LOCK, 2, 100, 1}, {0}}},
+	{"same-value",
+		"a client releases and locks again where a master cannot be reached, then releases "
+		"there",
+		.ms = 100, .max_lease_ms = 3000,
+		.acts = ACTS{{0, A, LOCK, 1, 390}, {5, OPERATOR, ISOLATE, 1, 15},
+			{6, A, RELEASE, 2}, {12, A, RELOCK, 2, 3000}, {24, A, RELEASE, 1}, {0}}},
 	{"read-free",
 		"a master misses a lock, whose release ends unknown; much later the key is read as "
 		"free, and the client extends",

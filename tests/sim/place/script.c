@@ -70,6 +70,8 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call, c
 	call->wait_ms = call->wait ? 9000 : 0;
 	if (again || a->what == TAKE) {
 		call->idempotent = true;
+	} else if (a->what == RELOCK) {
+		c->gone_release = false;
 	} else {
 		c->key = a->key;
 		c->value = client_new_value(w, 0);
@@ -136,6 +138,8 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case KEEP:
 	case TAKE:
 		return c->value != 0 && !c->gone_release && !holds;
+	case RELOCK:
+		return c->gone_release && c->outcome == OUT_OK;
 	case BREAK:
 		return is_abandoned(w, c);
 	case WRITE:
@@ -150,7 +154,8 @@ static void take_answer(struct world *w, unsigned i, const struct act *a)
 {
 	const struct client *c = &w->client[i];
 	bool ok = c->outcome == OUT_OK;
-	bool locks = a->what == LOCK || a->what == LOCK_WAIT || a->what == TAKE;
+	bool locks =
+		a->what == LOCK || a->what == LOCK_WAIT || a->what == TAKE || a->what == RELOCK;
 	bool waits = a->what == LOCK_WAIT || a->what == WAITFOR || a->what == WAITRELEASE;
 	if (a->what == EXTEND && ok)
 		trouble_extended(w, i);
