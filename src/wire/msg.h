@@ -69,7 +69,7 @@ enum verdict {
 	VERDICT_LIMIT,     /* no room for another lease */
 	VERDICT_PROMISED,  /* RELEASE: the guard does not match */
 	VERDICT_CONFIRMED, /* ABORT: somebody adopted the attempt */
-	VERDICT_ABSENT,    /* EXTEND PREPARE ACCEPT: not live here; b.n: sealed before */
+	VERDICT_ABSENT,    /* EXTEND PREPARE ACCEPT: not live here */
 	VERDICT_OTHER,     /* EXTEND: live, another uid or token */
 	VERDICT_MISMATCH,  /* EXTEND: live, another value */
 	VERDICT_PROMISE,   /* PREPARE */

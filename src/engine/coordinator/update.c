@@ -133,7 +133,7 @@ void prepare_start(struct engine *e, struct op *op)
 	op->b = (struct version){ballot_next(e), e->cfg.cid, 0};
 	struct msg m = {.type = MSG_PREPARE, .b = op->b};
 	if (op->goal == GOAL_RELEASE)
-		m.op_id = op->idempotent ? op->op_id : RELEASE_UNNAMED;
+		m.op_id = op->op_id;
 	round_begin(e, op, &m, mask);
 	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
 }
@@ -193,11 +193,6 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 		goal_failed(e, op, OUT_NOTOWNER);
 		return;
 	}
-	/* Nor must one that has found the key free, and came back only to seal it. */
-	if (op->goal == GOAL_RELEASE && op->seal_n != 0 && uid.n > op->seal_n) {
-		goal_failed(e, op, OUT_NOTFOUND);
-		return;
-	}
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
 	switch ((enum prepare_goal)op->goal) {
@@ -243,23 +238,9 @@ static bool is_unchanged(const struct engine *e, const struct op *op)
 	return others < e->masters.majority;
 }
 
-/* No lock that was granted before this RELEASE began is above the result: one of its masters is in
- * the majority that is without it. Only the first such majority counts, for rivals seal more. */
-static uint64_t sealed_before(const struct engine *e, struct op *op)
-{
-	if (op->goal != GOAL_RELEASE || op->was_live)
-		return 0;
-	if (op->seal_n != 0)
-		return op->seal_n;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (op->verdicts[i] == VERDICT_ABSENT && op->answers[i].b.n > op->seal_n)
-			op->seal_n = op->answers[i].b.n;
-	return op->seal_n;
-}
-
 static void absent(struct engine *e, struct op *op)
 {
-	uint64_t released = op->idempotent ? release_before(e, op) : sealed_before(e, op);
+	uint64_t released = release_before(e, op);
 	/* Who says so is sealed up to the ballot of this round: it has to be above. */
 	bool too_low = released > op->b.n && e->now.fast_ns < op->deadline_ns;
 	if (too_low)

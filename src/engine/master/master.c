@@ -227,8 +227,7 @@ static bool on_prepare(
 		reply->verdict = VERDICT_ABSENT;
 		if (m->op_id == 0)
 			return true;
-		/* A release may say OK or NOTFOUND on this: no late vote brings the lock back. */
-		reply->b.n = free_maxn(e, hash);
+		/* This may be called released (release.c): no late vote brings it back. */
 		uint64_t sealed_n = ballot_above(e, m->b.n);
 		seal(e, hash, 0, sealed_n);
 		return ballot_cover(e, sealed_n);

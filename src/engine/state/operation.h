@@ -113,7 +113,7 @@ struct op {
 	struct answer *answers; /* by master index. Apart: most operations need none of them */
 	uint32_t queue;         /* struct queue index + 1 when in_queue */
 	uint32_t run_next;      /* op index + 1 */
-	uint64_t seal_n;        /* READ, RELEASE: what a majority has to seal; 0: nothing */
+	uint64_t seal_n;
 	uint64_t op_id;
 	uint64_t base_op;       /* the record that was compared: by UPDATE for its first ACCEPT, by
 				 * RELEASE for the last round of it; and ... */

@@ -7,8 +7,6 @@
 #include "base/hash.h"
 
 enum { RELEASES_NOTED = 1024 };
-/* In the PREPARE of a release that is not noted. A master seals for every PREPARE with a name. */
-enum { RELEASE_UNNAMED = 1 };
 
 struct release {
 	uint64_t name;  /* of key and value */
