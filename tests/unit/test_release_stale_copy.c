@@ -27,6 +27,7 @@ static void lock_again(struct fixture *f, unsigned stale, const char *value)
 	fixture_lock_ok(f, f->n, "k", value, TTL_MS);
 	for (unsigned id = 1; id <= stale; id++)
 		isolate(f, id, false);
+	fixture_run_ms(f, 1);
 }
 
 static enum outcome release(struct fixture *f)
@@ -149,6 +150,25 @@ static void lock_after_the_comparison_is_no_doubt(void **state)
 	fixture_free(f);
 }
 
+/* Master 2 has missed the lock. The next client, with the same value, is faster than the RELEASE.
+ * After UNKNOWN the first client would repeat its release, and take the lock of the next. */
+static void next_holder_with_the_same_value_is_no_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 2, "k", "me", TTL_MS);
+	fixture_run_ms(f, 1);
+	fixture_delay(f, 1, 0, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, 1, "k", "me");
+	fixture_run_ms(f, 1);
+	fixture_lock_ok(f, 3, "k", "me", TTL_MS);
+	fixture_run_ms(f, 1);
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	assert_int_equal(extend(f, "me"), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -159,6 +179,7 @@ int main(void)
 		cmocka_unit_test(later_lock_of_another_client_is_no_doubt),
 		cmocka_unit_test(vote_of_a_minority_is_no_doubt),
 		cmocka_unit_test(lock_after_the_comparison_is_no_doubt),
+		cmocka_unit_test(next_holder_with_the_same_value_is_no_doubt),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
