@@ -69,9 +69,11 @@ static bool is_open(const struct state *s)
 /* Notes the state. Returns the end of a run that was in it and was judged as strictly; else 0. */
 static uint32_t visit(const struct world *w, struct walker *me, struct fingerprint f)
 {
-	struct state *s = &states[f.high >> (64 - index_bits)];
+	/* A crowded run has another ending, not only a more lenient one. */
+	struct state *s = &states[(f.high >> (64 - index_bits)) ^ run.crowded];
 	uint64_t lenience = trouble_lenience(w, run.is_trunk);
-	if (s->print == f.low && s->end != 0 && s->lenience <= lenience)
+	bool same_questions = (s->lenience == LENIENCE_MAX) == run.crowded;
+	if (s->print == f.low && s->end != 0 && s->lenience <= lenience && same_questions)
 		return s->end;
 	if (is_open(s) || me->n_own == OWN_MAX)
 		return 0;
