@@ -109,6 +109,7 @@ enum deed {
 	EXTEND, /* once; with `until`: every `every` ms */
 	KEEP,   /* EXTEND, if the client may have lost the lock */
 	RELEASE,
+	STRAY, /* RELEASE with a value that nobody has locked with */
 	UPDATE,
 	READ,
 	WAITFOR,

@@ -129,6 +129,8 @@ const struct scenario scenarios[] = {
 	{"break", "a lock is broken by its token, but meanwhile another client has one", .ms = 300,
 		.acts = ACTS{{0, A, LOCK, 1, 100}, {5, C, READ, 3}, {12, A, RELEASE, 1},
 			{18, B, LOCK, 2, 200, 1}, {30, C, BREAK, 3}, {0}}},
+	{"stranger", "a client that holds nothing releases the key, right after another one's lock",
+		.ms = 300, .acts = ACTS{{0, A, LOCK, 1, 390}, {3, B, STRAY, 3}, {0}}},
 	{"wall-clock", "the wall clock of a node is set while a lock is held", .ms = 300,
 		.acts = ACTS{{0, A, LOCK, 1, 200}, {10, OPERATOR, WALL, 2, 3600},
 			{12, OPERATOR, WALL, 3, 3600}, {20, B, LOCK, 3, 100, 1}, {0}}},

@@ -44,6 +44,7 @@ static enum op_kind kind_of(enum deed what)
 	case KEEP:
 		return OP_EXTEND;
 	case RELEASE:
+	case STRAY:
 	case BREAK:
 		return OP_RELEASE;
 	case UPDATE:
@@ -106,6 +107,9 @@ static void fill_in(struct world *w, struct client *c, struct call *call, const 
 		ask_for_lock(w, c, call, a);
 	} else if (a->what == WRITE) {
 		write_over(w, c, call);
+	} else if (a->what == STRAY) {
+		call->own_value = false;
+		call->value = client_new_value(w, 0);
 	} else if (a->what == BREAK) {
 		call->own_value = false;
 		call->any_value = call->has_token = true;
