@@ -60,9 +60,10 @@ def build() -> None:
     print(f"building in {BUILD}", flush=True)
     must("tools/install_deps", "build", "test")
     must("rm", "-rf", BUILD)
-    must("meson", "setup", BUILD, "--buildtype=release", "-Dtests=enabled", "-Db_lto=true", "-Db_pgo=generate")
+    must("meson", "setup", BUILD, "--buildtype=release", "-Dtests=enabled", "-Db_lto=true", "-Db_pgo=generate",
+         "-Dc_args=-O3 -march=native")
     must("ninja", "-C", BUILD, "tests/sim/place")
-    must(str(PLACE), "--masters", "5", "--scenario", TRAINING)
+    must(str(PLACE), "--masters", "5", "--scenario", TRAINING, "--depth", "2", "--seconds", "3")
     must("meson", "configure", BUILD, "-Db_pgo=use")
     must("ninja", "-C", BUILD, "tests/sim/place")
 
