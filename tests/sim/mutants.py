@@ -12,6 +12,7 @@ import time
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 TABLE = os.path.join(HERE, "mutants.txt")
+PLACED = os.path.join(HERE, "place", "mutants.txt")
 RULES = os.path.join(HERE, "mutant.h")
 BUILD = os.path.join(ROOT, "build-torture")
 EVENTS = 20000
@@ -19,6 +20,8 @@ EVENTS = 20000
 # that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
+# Neither random runs nor placed faults have found these: test_engine_resync and test_engine_config do.
+UNIT_TESTED = ("sync-promiseless", "learn-revives")
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
 # Runs that are made for them, not drawn: the simulator's --drill.
@@ -44,7 +47,7 @@ usage: tools/mutants [SECONDS] [NAME ...]
 
 Builds the simulator with switches that break a rule each (tests/sim/mutant.h), in build-torture.
 Then every rule, or those named, is broken and seeds are tried from 1 on, {EVENTS} events each,
-until a judge objects, for at most SECONDS of processor time (default 120) a rule. Without a NAME
+until a judge objects, for at most SECONDS of processor time (default 180) a rule. Without a NAME
 the result replaces the table tests/sim/mutants.txt; with one it is only shown.
 
   --check  run just the seed that the table names for each rule, and the same seed with no rule
@@ -163,10 +166,19 @@ def read_table():
     return {r[0]: (r[1], int(r[2])) for r in rows}
 
 
+def found_elsewhere() -> set[str]:
+    """Rules that need no seed: placed faults find them, or unit tests."""
+    with open(PLACED, encoding="utf-8") as f:
+        return {line.split()[0] for line in f if line.strip() and not line.startswith("#")} | set(UNIT_TESTED)
+
+
 def check(sim, names):
     table = read_table()
+    elsewhere = found_elsewhere()
     bad = 0
     for name in names:
+        if name not in table and name in elsewhere:
+            continue
         if name not in table:
             print(f"{name}: not in the table")
             bad += 1
@@ -202,12 +214,13 @@ def report(results, seconds):
     print(f"{len(results) - len(lost)} of {len(results)} broken rules found within {seconds} s"
           + (f", the slowest after {slow.cpu_s:.0f} s ({slow.names})" if slow else ""))
     for name in lost:
-        print(f"NOT FOUND: {name}: {rules()[name]}")
-    return 1 if lost else 0
+        other = " (other tests find it)" if name in found_elsewhere() else ""
+        print(f"NOT FOUND{other}: {name}: {rules()[name]}")
+    return 1 if set(lost) - found_elsewhere() else 0
 
 
 def main(words):
-    seconds, checking, names = 120, False, []
+    seconds, checking, names = 180, False, []
     known = list(rules())
     for word in words:
         if word in ("-h", "--help"):
