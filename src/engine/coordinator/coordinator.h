@@ -38,7 +38,6 @@ void prepare_start(struct engine *e, struct op *op);
 void prepare_answered(struct engine *e, struct op *op);
 void accept_answered(struct engine *e, struct op *op);
 void prepare_timeout(struct engine *e, struct op *op); /* also of ACCEPT */
-struct bytes answer_value(const struct engine *e, const struct answer *a);
 
 /* ---- release.c ---- */
 void release_start(struct engine *e, struct op *op);

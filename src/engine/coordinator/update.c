@@ -19,12 +19,6 @@ static bool token_matches(const struct op *op, uint64_t token)
 	return !op->has_token || op->token == token;
 }
 
-struct bytes answer_value(const struct engine *e, const struct answer *a)
-{
-	return a->block == 0 ? (struct bytes){0}
-			     : bytes_of(arena_at(&e->table.arena, a->block), a->value_bytes);
-}
-
 /* The writers of a value are a majority that a RELEASE of the value before cannot touch, so they
  * have to keep the lease for as long as any of those who were promised it under that value: the
  * copies of others may be taken away (protocol.md 2.6; simulator, seed 5143). */

@@ -265,6 +265,12 @@ static inline struct bytes op_client(const struct engine *e, const struct op *op
 	return op->client;
 }
 
+static inline struct bytes answer_value(const struct engine *e, const struct answer *a)
+{
+	return a->block == 0 ? (struct bytes){0}
+			     : bytes_of(arena_at(&e->table.arena, a->block), a->value_bytes);
+}
+
 static inline struct queue *op_queue(const struct engine *e, const struct op *op)
 {
 	return &e->queues.pool[op->queue - 1];
