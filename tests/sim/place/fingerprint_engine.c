@@ -152,7 +152,10 @@ static void print_queues(struct print *p, const struct engine *e)
 	print_bytes(p, e->queues.pool, e->queues.touched * sizeof *e->queues.pool);
 	PRINT_FIELDS(p, t, head, lost[NODES_MAX]);
 	PRINT_FIELDS(p, t, mute[1], mute[NODES_MAX]);
-	print_bytes(p, t->pool, t->touched * sizeof *t->pool);
+	for (uint32_t i = 0; i < t->touched; i++) { /* but for where the key lies */
+		PRINT_FIELDS(p, &t->pool[i], wheel, place);
+		PRINT_FIELDS(p, &t->pool[i], next, listed);
+	}
 	if (t->used != 0)
 		print_wheel(p, &t->wheel);
 }
@@ -192,6 +195,8 @@ void print_engine(struct print *p, const struct engine *e, const struct engine_t
 	PRINT_FIELDS(p, &e->cfg, n_masters, replica);
 	PRINT_FIELDS(p, &e->cfg, cid, start_n);
 	print_word(p, e->status);
+	if (run.traits.stops && script_operates())
+		PRINT(p, e->now); /* a stop counts what is left from the last step */
 	PRINT_FIELDS(p, e, rtt_ns, prng);
 	print_masters(p, &e->masters);
 	PRINT_FIELDS(p, &e->out, hlc, ceiling_asked);

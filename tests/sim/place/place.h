@@ -167,7 +167,7 @@ extern const struct scenario scenarios[]; /* the last one has no name */
 /* What follows from the acts of a scenario. */
 struct traits {
 	unsigned keys;
-	bool replicas, waiters;
+	bool replicas, waiters, stops;
 };
 
 /* ---- script.c: clients and operators do what the scenario says ---- */
