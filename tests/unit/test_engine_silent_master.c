@@ -93,6 +93,38 @@ static void queue_owner_is_heard_again(void **state)
 	}
 }
 
+/* One node alone has taken the queue owner for silent, and its waiter has a second ticket at the
+ * master that stood in. Danger: that master wakes it before an earlier waiter. */
+static void master_that_stood_in_wakes_nobody(void **state)
+{
+	(void)state;
+	for (unsigned unheard = 1; unheard <= MASTERS; unheard++) {
+		struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+		unsigned holder = another(unheard);
+		fixture_lock_ok(f, holder, "k", "holder", TTL_MS);
+		uint64_t first = fixture_lock_wait(f, unheard, "k", "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, AT_ONCE_MS);
+		uint64_t second = fixture_lock_wait(f, FAR, "k", "second", TTL_MS, WAIT_MS);
+		fixture_cut(f, FAR, unheard, true);
+		fixture_run_ms(f, LONG_MS);
+		fixture_cut(f, FAR, unheard, false);
+		fixture_run_ms(f, NOTICED_MS);
+		fixture_delay(f, unheard, 0, MSG_TRYLOCK); /* the first waiter is slower */
+		assert_int_equal(
+			fixture_outcome(f, fixture_release(f, holder, "k", "holder")), OUT_OK);
+		fixture_run_ms(f, 10);
+		fixture_let_go(f);
+		fixture_run_ms(f, AT_ONCE_MS);
+		assert_null(fixture_result(f, second));
+		assert_true(fixture_is_ok(f, first));
+		assert_int_equal(
+			fixture_outcome(f, fixture_release(f, unheard, "k", "first")), OUT_OK);
+		fixture_run_ms(f, AT_ONCE_MS);
+		assert_true(fixture_is_ok(f, second));
+		fixture_free(f);
+	}
+}
+
 /* Each of two rivals has the vote of one master, and the third one does not decide between them. */
 static void rivals_do_not_wait_for_a_silent_master(void **state)
 {
@@ -135,6 +167,7 @@ int main(void)
 		cmocka_unit_test(waiter_is_served_without_the_queue_owner),
 		cmocka_unit_test(later_waiter_is_served_at_once),
 		cmocka_unit_test(queue_owner_is_heard_again),
+		cmocka_unit_test(master_that_stood_in_wakes_nobody),
 		cmocka_unit_test(slow_masters_are_waited_for),
 		cmocka_unit_test(rivals_do_not_wait_for_a_silent_master),
 	};

@@ -58,7 +58,8 @@ uint64_t lock_wait_until_ns(const struct engine *e, const struct op *op);
 void ticket_ask(struct engine *e, struct op *op);
 /* The queue owner has answered STAND. */
 void ticket_taken(struct engine *e, const struct msg *m);
-/* TURN: the queue owner wakes the first waiter of this node. */
+/* TURN: the queue owner wakes the first waiter of this node. Other masters get their ticket back.
+ */
 void ticket_woken(struct engine *e, uint8_t from, const struct msg *m);
 /* The waiter leaves without the lock: the queue owner may wake the next one. */
 void ticket_give_back(struct engine *e, const struct op *op);

@@ -170,10 +170,16 @@ void ticket_used(struct engine *e, const struct op *granted)
 		lock_park(e, head, granted->ttl_ms * NS_PER_MS);
 }
 
+/* The waiter has moved on from @master, which does not know all earlier tickets. */
+static bool waits_elsewhere(const struct op *head, uint8_t master)
+{
+	return head->state == OPS_LOCK_PARKED && head->owner != 0 && head->owner != master;
+}
+
 void ticket_woken(struct engine *e, uint8_t from, const struct msg *m)
 {
 	struct op *head = queue_head_of(e, hash_bytes(m->key), m->key);
-	if (head != NULL) {
+	if (head != NULL && !waits_elsewhere(head, from)) {
 		/* Otherwise the woken waiter has left. The next one has a ticket of its own. */
 		if (head->place <= m->n)
 			queue_wake(e, head);
