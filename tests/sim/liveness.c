@@ -70,6 +70,17 @@ static void lock_everything(struct world *w, uint64_t round_ns)
 	}
 }
 
+/* Extended for as long as a master takes to get back what it missed. */
+static void keep_until_healed(struct world *w, unsigned home, unsigned k, uint64_t round_ns)
+{
+	const struct engine_config *c = &w->node[1].cfg;
+	uint64_t until = w->now + 3 * c->attempt_ms * MS + 8 * round_ns + SEC;
+	while (w->now < until && !w->over) {
+		probe_extend(w, 0, home, k);
+		run_for(w, c->max_lease_ms * MS / 3);
+	}
+}
+
 /* Held, with waiters at several nodes: each gets its turn, and who waits for news hears it. */
 static void wait_in_line(struct world *w, uint64_t round_ns)
 {
@@ -101,6 +112,10 @@ static void wait_in_line(struct world *w, uint64_t round_ns)
 		probe_lock(w, 0, home, (k + 1) % w->keys, 0, probe_longest_ms(w));
 		run_for(w, w->node[1].cfg.attempt_ms * MS / 2);
 		probe_extend(w, 0, home, (k + 1) % w->keys);
+		run_for(w, round_ns / 4);
+		/* The watcher's master may have refused the lock, and repairs only what lasts. */
+		if (waiters >= 3 && w->client[3].outcome != OUT_OK)
+			keep_until_healed(w, home, (k + 1) % w->keys, round_ns);
 	}
 	/* A lease each, and at worst a look a second for those whose hint comes from nobody. */
 	run_for(w, waiters * (1300 * MS + short_ttl_ms(w) * MS + round_ns) + 60 * MS);
@@ -198,17 +213,6 @@ static void all_hold(struct world *w, unsigned k, const char *when)
 		bool shows = l != NULL && lease_is_visible(l) && l->token == w->client[0].token;
 		if (is_replica(w, id) && !shows)
 			violation(w, RUN_STUCK, "copy: replica %u lacks key %u, %s", id, k, when);
-	}
-}
-
-/* Extended for as long as a master takes to get back what it missed. */
-static void keep_until_healed(struct world *w, unsigned home, unsigned k, uint64_t round_ns)
-{
-	const struct engine_config *c = &w->node[1].cfg;
-	uint64_t until = w->now + 3 * c->attempt_ms * MS + 8 * round_ns + SEC;
-	while (w->now < until && !w->over) {
-		probe_extend(w, 0, home, k);
-		run_for(w, c->max_lease_ms * MS / 3);
 	}
 }
 
