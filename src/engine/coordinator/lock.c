@@ -401,10 +401,20 @@ static bool is_split(const struct engine *e, const struct op *op)
 	return count_bits(op->answered) >= e->masters.majority && !round_is_awaited(e, op);
 }
 
+/* Count the answers that are no vote. Where one master holds the key, those that do not vote yet
+ * are left out: the missing answers may say HELD, and a new attempt would end as early. */
+static unsigned count_refusals(const struct engine *e, const struct op *op, unsigned votes)
+{
+	unsigned refused = count_bits(op->answered) - votes;
+	if (refused != 0 && round_count(e, op, VERDICT_HELD) != 0)
+		refused -= round_count(e, op, VERDICT_RESYNC);
+	return refused;
+}
+
 void lock_answered(struct engine *e, struct op *op)
 {
 	unsigned votes = round_count(e, op, VERDICT_ACK);
-	unsigned refused = count_bits(op->answered) - votes;
+	unsigned refused = count_refusals(e, op, votes);
 	bool in_window = e->now.fast_ns - op->t0_ns < lock_window_ns(e, op);
 	/* Where masters are unreachable, one refusal makes a majority impossible: the others are
 	 * still heard, for it takes a blocking set to say why. */

@@ -1,0 +1,53 @@
+/* A key is held, and one master answers RESYNC before the last HELD has come. Danger: the
+ * coordinator gives up each attempt too early to learn that the key is held. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { TTL_MS = 10000, WAIT_MS = 60000, REPAIR_BEGUN_MS = 300, AT_ONCE_MS = 100 };
+
+static void held_key_is_called_held_while_a_master_recovers(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "holder", TTL_MS);
+	fixture_crash(f, 1);
+	fixture_restart(f, 1);
+	assert_int_equal(fixture_outcome(f, fixture_lock(f, 3, "k", "rival", TTL_MS)), OUT_HELD);
+	fixture_free(f);
+}
+
+/* Master 3 has promised the loser of a race, and so it repairs the key for a second. */
+static void waiter_at_a_master_that_repairs_keeps_its_place(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	f->hold = true;
+	uint64_t won = fixture_lock(f, 1, "k", "holder", TTL_MS);
+	f->now_ns += 10000;
+	(void)fixture_lock(f, 3, "k", "rival", TTL_MS);
+	f->hold = false;
+	fixture_run_ms(f, REPAIR_BEGUN_MS);
+	assert_true(fixture_is_ok(f, won));
+	uint64_t first = fixture_lock_wait(f, 3, "k", "first", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, 300);
+	uint64_t second = fixture_lock_wait(f, 2, "k", "second", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, 300);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "holder")), OUT_OK);
+	fixture_run_ms(f, AT_ONCE_MS);
+	assert_false(fixture_is_ok(f, second));
+	assert_true(fixture_is_ok(f, first));
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(held_key_is_called_held_while_a_master_recovers),
+		cmocka_unit_test(waiter_at_a_master_that_repairs_keeps_its_place),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
