@@ -305,6 +305,15 @@ static void on_answer(struct engine *e, uint8_t from, const struct msg *m)
 		round_answer(e, index, m);
 }
 
+static void send_vote(
+	struct engine *e, uint8_t to, const struct msg *m, uint64_t hash, struct msg *reply)
+{
+	if (e->queues.map.count + e->tickets.used != 0 && m->type == MSG_RELEASE &&
+		reply->verdict == VERDICT_ACK && newcomers_must_yield(e, hash, m->key, to))
+		reply->flags |= MSG_WAITED;
+	send_node(e, to, reply);
+}
+
 static void on_msg(struct engine *e, uint8_t from, const struct msg *m, uint64_t hash)
 {
 	struct msg reply;
@@ -320,7 +329,7 @@ static void on_msg(struct engine *e, uint8_t from, const struct msg *m, uint64_t
 	else if ((SELDOM >> m->type & 1) != 0)
 		on_seldom_msg(e, from, m);
 	else if (master_handle(e, hash, m, &reply) && m->req != 0)
-		send_node(e, from, &reply);
+		send_vote(e, from, m, hash, &reply);
 }
 
 /* An answer to one of the seldom ones may refer to memory that there is once a step. */

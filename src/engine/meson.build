@@ -8,7 +8,8 @@ engine_files = [
     'recovery/expiry.c', 'recovery/repair.c', 'recovery/learn.c', 'recovery/promise.c', 'recovery/recovery.c', 'recovery/recovery_queue.c',
     'master/log.c', 'master/master.c', 'master/report.c',
     'operation/op.c', 'operation/round.c', 'operation/silence.c',
-    'queue/hooks.c', 'queue/queue.c', 'queue/observe.c', 'queue/owners.c', 'queue/waiter.c', 'queue/tickets.c', 'queue/watch.c',
+    'queue/hooks.c', 'queue/newcomer.c', 'queue/queue.c', 'queue/observe.c', 'queue/owners.c',
+    'queue/waiter.c', 'queue/tickets.c', 'queue/watch.c',
     'coordinator/config.c', 'coordinator/extend.c', 'coordinator/lock.c', 'coordinator/read.c', 'coordinator/release.c', 'coordinator/shorten.c', 'coordinator/steps.c', 'coordinator/update.c',
     'engine.c', 'peek.c', 'saved.c', 'scan.c', 'validate.c']
 engine_sources = files(engine_files)

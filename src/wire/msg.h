@@ -52,8 +52,9 @@ enum msg_type {
 	MSG_FOLLOW, /* a replica: what is new in your log of this slot? op_id: whose log, 0: any;
 		     * cursor: sequence number of the first record it has not had */
 	MSG_CONFIG, /* between control threads: value holds a struct config_msg */
-	MSG_STAND,  /* key, n: the place in line of a waiter at this node, 0: nobody waits here;
-		     * remaining_ns: so long it waits. To the key's home (protocol.md 2.9) */
+	MSG_STAND,  /* key, n: the place in line of a waiter at this node, 0: nobody waits here,
+		     * and op_id is the place that it had (older nodes: 0); remaining_ns: so long it
+		     * waits. To the queue owner (protocol.md 2.9) */
 	MSG_TURN,   /* key: it is free, and the waiter there with place n is the next one */
 	MSG_TYPE_MAX = MSG_TURN,
 };
@@ -109,6 +110,10 @@ enum msg_flag {
 			       * and refuse again */
 	MSG_ANSWER = 1 << 7,  /* CONFIRM: to a QUERY. The attempt was granted, or given up so long
 			       * ago that its coordinator has forgotten it */
+	MSG_WAITED = 1 << 7,  /* ACK, to RELEASE: this master has woken a waiter of another node.
+			       * Older nodes ignore this bit */
+	MSG_UNTRIED = 1 << 7, /* STAND: the waiter has made no attempt, so the key may be free.
+			       * Older nodes ignore this bit, and look a moment later */
 	MSG_COPY = MSG_PREV_RELEASED, /* SYNC: for a replica: what is no lock is left out */
 	MSG_FORGOT = 1 << 7,          /* RESYNC, to SYNC: it has lost its memory of the slot, and
 				       * will learn from others itself */

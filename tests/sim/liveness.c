@@ -114,7 +114,8 @@ static void wait_in_line(struct world *w, uint64_t round_ns)
 		probe_extend(w, 0, home, (k + 1) % w->keys);
 		run_for(w, round_ns / 4);
 		/* The watcher's master may have refused the lock, and repairs only what lasts. */
-		if (waiters >= 3 && w->client[3].outcome != OUT_OK)
+		if (waiters >= 3 && w->client[3].outcome != OUT_OK &&
+			probe_longest_ms(w) < 4 * w->node[1].cfg.attempt_ms)
 			keep_until_healed(w, home, (k + 1) % w->keys, round_ns);
 	}
 	/* A lease each, and at worst a look a second for those whose hint comes from nobody. */

@@ -65,6 +65,7 @@ enum mutant {
 	MUTANT_TURN_ANY,            /* 2.9: whoever stands at the home is called, in no order */
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
 	MUTANT_TURN_OVERTAKEN,      /* a release is handed on where it is, whoever came before */
+	MUTANT_NEWCOMER_FIRST,      /* a holder that asks again overtakes the woken waiter */
 	MUTANT_OWNER_SILENT,        /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,      /* one master is enough to delete a promise */

@@ -52,6 +52,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_TURN_ANY] = "turn-any",
 	[MUTANT_STAND_ONCE] = "stand-once",
 	[MUTANT_TURN_OVERTAKEN] = "turn-overtaken",
+	[MUTANT_NEWCOMER_FIRST] = "newcomer-first",
 	[MUTANT_OWNER_SILENT] = "owner-silent",
 	[MUTANT_QUERY_ONE] = "query-one",
 	[MUTANT_QUERY_UNSEALED] = "query-unsealed",

@@ -125,6 +125,30 @@ static void master_that_stood_in_wakes_nobody(void **state)
 	}
 }
 
+/* The first message of a queue owner that was silent is the TURN. */
+static void turn_of_an_owner_that_is_heard_again_counts(void **state)
+{
+	(void)state;
+	for (unsigned unheard = 1; unheard <= MASTERS; unheard++) {
+		struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+		fixture_lock_ok(f, unheard, "k", "holder", TTL_MS);
+		uint64_t first = fixture_lock_wait(f, FAR, "k", "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, AT_ONCE_MS);
+		(void)fixture_lock_wait(f, unheard, "k", "second", TTL_MS, WAIT_MS);
+		fixture_cut(f, FAR, unheard, true);
+		fixture_run_ms(f, LONG_MS);
+		fixture_cut(f, FAR, unheard, false);
+		for (unsigned other = 1; other <= MASTERS; other++)
+			if (other != unheard)
+				fixture_delay(f, other, FAR, MSG_TURN);
+		(void)fixture_release(f, unheard, "k", "holder");
+		fixture_run_ms(f, 1);
+		fixture_let_go(f);
+		assert_true(fixture_is_ok(f, first));
+		fixture_free(f);
+	}
+}
+
 /* Each of two rivals has the vote of one master, and the third one does not decide between them. */
 static void rivals_do_not_wait_for_a_silent_master(void **state)
 {
@@ -168,6 +192,7 @@ int main(void)
 		cmocka_unit_test(later_waiter_is_served_at_once),
 		cmocka_unit_test(queue_owner_is_heard_again),
 		cmocka_unit_test(master_that_stood_in_wakes_nobody),
+		cmocka_unit_test(turn_of_an_owner_that_is_heard_again_counts),
 		cmocka_unit_test(slow_masters_are_waited_for),
 		cmocka_unit_test(rivals_do_not_wait_for_a_silent_master),
 	};

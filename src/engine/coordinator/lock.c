@@ -55,7 +55,7 @@ void lock_start(struct engine *e, struct op *op)
 		op_go(e, op, OPS_EXTEND);
 	} else if (behind && op->wait) {
 		wait_in_queue(e, op);
-	} else {
+	} else if (!op->wait || !newcomer_yields(e, op)) {
 		lock_attempt(e, op);
 	}
 }
@@ -82,7 +82,7 @@ void lock_attempt(struct engine *e, struct op *op)
 		return;
 	if (count_bits(mask) < e->masters.majority) {
 		op->refusal = OUT_NOQUORUM;
-		if (op->in_queue && op->sent)
+		if (op->in_queue && (op->sent || op->yields))
 			lock_park(e, op, POLL_MS * NS_PER_MS);
 		else
 			op_finish(e, op, OUT_NOQUORUM);

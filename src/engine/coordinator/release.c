@@ -167,6 +167,8 @@ void release_repeat(struct engine *e, struct op *op)
 /* Who has refused it, or does not vote yet, is told again. */
 void release_heard(struct engine *e, struct op *op)
 {
+	if (op->told != 0)
+		newcomers_note(e, op);
 	uint16_t left = unacknowledged(e, op, op->asked);
 	if (left == 0) {
 		op_free(e, op);
@@ -180,6 +182,8 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 {
 	round_rtt(e, op);
 	release_leftovers(e, op);
+	if (op->told != 0)
+		newcomers_note(e, op);
 	/* It was there when its value was compared. */
 	bool done = op->was_live || op->idempotent || op->kind == OP_LAG;
 	enum outcome outcome = done ? OUT_OK : OUT_NOTFOUND;

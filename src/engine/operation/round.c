@@ -66,10 +66,11 @@ static bool keep_answer(struct engine *e, struct answer *a, const struct msg *m)
 	return true;
 }
 
-/* To TRYLOCK and RELEASE an ACK is all there is to say, unless it tells of a later lock. */
+/* To TRYLOCK and RELEASE an ACK is all there is to say, unless it tells of a later lock or of a
+ * waiter. */
 static bool is_bare(const struct msg *m)
 {
-	return m->verdict == VERDICT_ACK && !(m->flags & MSG_HAS_VALUE) &&
+	return m->verdict == VERDICT_ACK && !(m->flags & (MSG_HAS_VALUE | MSG_WAITED)) &&
 	       (m->req_type == MSG_TRYLOCK || m->req_type == MSG_RELEASE);
 }
 

@@ -34,6 +34,8 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m);
 /* Wake the lowest ticket below @before. @ended: the lock has just ended. False: there is none. */
 bool ticket_wake_first(
 	struct engine *e, uint64_t hash, struct bytes key, uint64_t before, bool ended);
+/* Has this master woken a ticket of the key that is not @node's, and seen no attempt of it yet? */
+bool ticket_is_woken(const struct engine *e, uint64_t hash, struct bytes key, uint8_t node);
 /* Wake the first waiter, at this node or another. */
 void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool ended);
 /* The same, if the key is free here. This master may have missed the end. */
@@ -52,6 +54,7 @@ void tickets_run(struct engine *e);
 void tickets_validate(const struct engine *e);
 
 /* ---- waiter.c: the first waiter of this node gets a ticket ---- */
+enum { YIELD_MS = 100 }; /* a waiter that has yielded tries by itself after this */
 /* Wait for the key, and try again after @look_again_ns at the latest. */
 void lock_park(struct engine *e, struct op *op, uint64_t look_again_ns);
 uint64_t lock_wait_until_ns(const struct engine *e, const struct op *op);
@@ -75,6 +78,14 @@ bool ticket_look(struct engine *e, struct op *op);
 void ticket_check_owner(struct engine *e, struct op *op);
 void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left);
 void queue_leave(struct engine *e, struct op *op);
+
+/* ---- newcomer.c: a new waiter does not overtake one that has just been woken ---- */
+/* At the queue owner, after a RELEASE from @node: is a waiter of another node next? */
+bool newcomers_must_yield(struct engine *e, uint64_t hash, struct bytes key, uint8_t node);
+/* Note the key if an answer to the RELEASE @op says so. */
+void newcomers_note(struct engine *e, const struct op *op);
+/* Park the first waiter of this node before its first attempt. False: it need not yield. */
+bool newcomer_yields(struct engine *e, struct op *op);
 
 /* ---- watch.c: WAITFOR, WAITRELEASE ---- */
 void watch_start(struct engine *e, struct op *op);

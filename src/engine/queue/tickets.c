@@ -182,6 +182,17 @@ bool ticket_wake_first(
 	return first != NULL;
 }
 
+bool ticket_is_woken(const struct engine *e, uint64_t hash, struct bytes key, uint8_t node)
+{
+	const struct map_slot *s = e->tickets.used == 0 ? NULL : map_find(&e->tickets.map, hash);
+	for (; s != NULL; s = map_next(&e->tickets.map, hash, s)) {
+		const struct ticket *t = ticket_at(e, (uint32_t)s->value);
+		if (t->state == TICKET_WOKEN && t->node != node && bytes_eq(ticket_key(e, t), key))
+			return true;
+	}
+	return false;
+}
+
 void queue_key_granted(struct engine *e, uint64_t hash, struct bytes key, uint8_t node)
 {
 	struct ticket *t = ticket_find(e, hash, key, node);
@@ -284,10 +295,20 @@ static void look_again(struct engine *e, struct ticket *t)
 	due_at(e, t, due_ns);
 }
 
+/* The waiter that this STAND speaks of has left, and a later one of its node has the ticket. A node
+ * whose link was down may have restarted, and count from a lower number. */
+static bool is_late(const struct engine *e, const struct ticket *t, const struct msg *m)
+{
+	uint64_t place = m->n != 0 ? m->n : m->op_id;
+	return place != 0 && place < t->place && t->lost == e->tickets.lost[t->node];
+}
+
 void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 {
 	uint64_t hash = hash_bytes(m->key);
 	struct ticket *t = ticket_find(e, hash, m->key, from);
+	if (t != NULL && is_late(e, t, m))
+		return;
 	if (m->n == 0) {
 		if (t != NULL)
 			leave(e, t);
@@ -313,6 +334,8 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 	if (!t->listed)
 		t->state = TICKET_WAITS;
 	look_again(e, t);
+	if (m->flags & MSG_UNTRIED)
+		ticket_wake_next(e, hash, m->key);
 }
 
 static void ticket_due(struct engine *e, struct ticket *t)

@@ -15,10 +15,16 @@ uint64_t lock_wait_until_ns(const struct engine *e, const struct op *op)
 	return op->deadline_ns - e->cfg.op_timeout_ms * NS_PER_MS;
 }
 
+/* The key may be free although the queue owner holds it, or be held by this very client. */
+static bool is_untried(const struct op *op)
+{
+	return op->yields && !op->sent;
+}
+
 static void look_at_last(struct engine *e, struct op *op)
 {
-	uint64_t due_ns = e->now.fast_ns + TICKET_LOOK_MS * NS_PER_MS;
-	due_ns += prng_below(&e->prng, TICKET_LOOK_MS * NS_PER_MS / 4);
+	uint64_t look_ns = (is_untried(op) ? YIELD_MS : TICKET_LOOK_MS) * NS_PER_MS;
+	uint64_t due_ns = e->now.fast_ns + look_ns + prng_below(&e->prng, look_ns / 4);
 	uint64_t until_ns = lock_wait_until_ns(e, op);
 	op_timer(e, op, due_ns < until_ns ? due_ns : until_ns);
 }
@@ -48,6 +54,7 @@ static void ask_again_later(struct engine *e, struct op *op)
 static void stand(struct engine *e, const struct op *op)
 {
 	struct msg m = {.type = MSG_STAND,
+		.flags = is_untried(op) ? MSG_UNTRIED : 0,
 		.slot = op->slot,
 		.key = op_key(e, op),
 		.n = op->place,
@@ -112,10 +119,17 @@ void lock_park(struct engine *e, struct op *op, uint64_t look_again_ns)
 	ticket_ask(e, op);
 }
 
+/* The key may be held with the value of @next, unless @left has just got it with another one. */
+static bool may_adopt(const struct engine *e, const struct op *next, const struct op *left)
+{
+	return next->idempotent &&
+	       (left->quorum_seen == 0 || bytes_eq(op_value(e, next), op_value(e, left)));
+}
+
 void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left)
 {
 	next->state = OPS_LOCK_PARKED;
-	if (next->idempotent || (left->quorum_seen == 0 && left->owner == 0)) {
+	if (may_adopt(e, next, left) || (left->quorum_seen == 0 && left->owner == 0)) {
 		op_run_later(e, next);
 		return;
 	}
@@ -129,7 +143,10 @@ void ticket_give_back(struct engine *e, const struct op *op)
 	if (op->owner == e->cfg.self) {
 		ticket_wake_next(e, op->hash, op_key(e, op));
 	} else if (op->owner != 0 && queue_head_of(e, op->hash, op_key(e, op)) == NULL) {
-		struct msg nobody = {.type = MSG_STAND, .slot = op->slot, .key = op_key(e, op)};
+		struct msg nobody = {.type = MSG_STAND,
+			.slot = op->slot,
+			.key = op_key(e, op),
+			.op_id = op->place};
 		send_node(e, op->owner, &nobody);
 	}
 }
@@ -170,22 +187,24 @@ void ticket_used(struct engine *e, const struct op *granted)
 		lock_park(e, head, granted->ttl_ms * NS_PER_MS);
 }
 
-/* The waiter has moved on from @master, which does not know all earlier tickets. */
-static bool waits_elsewhere(const struct op *head, uint8_t master)
+/* The waiter has moved on from @master, which does not know all earlier tickets. But a queue owner
+ * that was silent counts again from this very message on. */
+static bool waits_elsewhere(const struct engine *e, const struct op *head, uint8_t master)
 {
-	return head->state == OPS_LOCK_PARKED && head->owner != 0 && head->owner != master;
+	return head->state == OPS_LOCK_PARKED && head->owner != 0 && head->owner != master &&
+	       e->cfg.masters[ticket_owner(e, head)] != master;
 }
 
 void ticket_woken(struct engine *e, uint8_t from, const struct msg *m)
 {
 	struct op *head = queue_head_of(e, hash_bytes(m->key), m->key);
-	if (head != NULL && !waits_elsewhere(head, from)) {
+	if (head != NULL && !waits_elsewhere(e, head, from)) {
 		/* Otherwise the woken waiter has left. The next one has a ticket of its own. */
 		if (head->place <= m->n)
 			queue_wake(e, head);
 		return;
 	}
-	struct msg nobody = {.type = MSG_STAND, .slot = m->slot, .key = m->key};
+	struct msg nobody = {.type = MSG_STAND, .slot = m->slot, .key = m->key, .op_id = m->n};
 	send_node(e, from, &nobody);
 }
 

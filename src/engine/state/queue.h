@@ -26,11 +26,15 @@ struct queue {
 			       * knows of */
 };
 
+enum { WAITED_KEYS = 256 };
+
 struct queues {
 	struct map map; /* by hash */
 	struct queue *pool;
 	uint32_t free, touched;
 	uint64_t n_waiters, n_observers;
+	/* Keys that this node has released while another node waited, by their hash: newcomer.c. */
+	uint16_t waited[WAITED_KEYS];
 };
 
 enum ticket_state {

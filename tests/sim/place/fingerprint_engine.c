@@ -149,6 +149,8 @@ static void print_queues(struct print *p, const struct engine *e)
 {
 	const struct tickets *t = &e->tickets;
 	PRINT_FIELDS(p, &e->queues, free, n_observers);
+	if (run.traits.waiters)
+		PRINT(p, e->queues.waited);
 	print_bytes(p, e->queues.pool, e->queues.touched * sizeof *e->queues.pool);
 	PRINT_FIELDS(p, t, head, lost[NODES_MAX]);
 	PRINT_FIELDS(p, t, mute[1], mute[NODES_MAX]);

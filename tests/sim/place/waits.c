@@ -1,4 +1,5 @@
-/* Was each waiter served as soon as the lock was free? Judged by what clients asked and heard. */
+/* Was each waiter served as soon as the lock was free, and in its turn? Judged by what clients
+ * asked and heard. */
 #include "place.h"
 
 #include <inttypes.h>
@@ -77,6 +78,24 @@ bool waits_were_long(const struct world *w)
 	return false;
 }
 
+static bool was_served(const struct record *r)
+{
+	return r->kind == OP_LOCK && r->wait && r->done && r->outcome == OUT_OK;
+}
+
+/* Scripts let some milliseconds pass between two requests that wait. */
+static void check_order(struct world *w, const struct record *r)
+{
+	const struct history *h = &w->history;
+	for (uint32_t i = 0; i < h->records && was_served(r) && !w->over; i++) {
+		const struct record *o = &h->record[i];
+		if (was_served(o) && o->key == r->key && o->begin > r->begin && o->token < r->token)
+			violation(w, RUN_STUCK,
+				"order: nothing went wrong, and client %u overtook client %u",
+				o->client, r->client);
+	}
+}
+
 void waits_check(struct world *w)
 {
 	const struct history *h = &w->history;
@@ -88,5 +107,7 @@ void waits_check(struct world *w)
 				"waiter: client %u waits for key %u, which has been free for "
 				"%" PRIu64 " ms",
 				r->client, r->key, ns / MS);
+		if (run.plan->n == 0 && run.troubles == 0)
+			check_order(w, r);
 	}
 }
