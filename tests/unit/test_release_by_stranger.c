@@ -82,6 +82,26 @@ static void release_of_a_free_key_waits_for_no_disk(void **state)
 	}
 }
 
+/* The stranger's PREPARE reaches the masters before the holder's RELEASE, whose guard they refuse.
+ * Danger: soon after a change of the masters the coordinator repeats that guard until its time is
+ * over. */
+static void refused_guard_is_not_repeated_after_a_change(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 4, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_change_masters(f, &m, 0, 4);
+	fixture_run_ms(f, 20);
+	fixture_lock_ok(f, 1, "k", "holder", 30000);
+	f->hold = true;
+	(void)fixture_release(f, 4, "k", "stranger");
+	uint64_t release = fixture_release(f, 1, "k", "holder");
+	f->hold = false;
+	fixture_run_ms(f, 100);
+	assert_true(fixture_is_ok(f, release));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -89,6 +109,7 @@ int main(void)
 		cmocka_unit_test(late_vote_still_counts),
 		cmocka_unit_test(free_key_stays_open),
 		cmocka_unit_test(release_of_a_free_key_waits_for_no_disk),
+		cmocka_unit_test(refused_guard_is_not_repeated_after_a_change),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

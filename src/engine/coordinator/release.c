@@ -284,11 +284,12 @@ void release_answered(struct engine *e, struct op *op)
 	 * UNKNOWN too, would let the holder take up again what this round then takes away. */
 	if (round_outstanding(op) > 0)
 		return;
-	if (round_is_early(e, op) && may_send_again(e, op))
+	bool outdated = !op->voided && round_count(e, op, VERDICT_PROMISED) != 0; /* its guard */
+	if (!outdated && round_is_early(e, op) && may_send_again(e, op))
 		send_again_later(e, op);
 	else if (op->voided)
 		unknown_later(e, op);
-	else if (round_count(e, op, VERDICT_PROMISED) == 0)
+	else if (!outdated)
 		unknown(e, op);
 	else if (e->now.fast_ns < op->deadline_ns)
 		op_retry_later(e, op); /* a writer was faster: look again what the value is */
