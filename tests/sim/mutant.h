@@ -98,6 +98,7 @@ enum mutant {
 	MUTANT_CLEAN_OUTDATED,       /* an old copy of the state file is believed */
 	MUTANT_KEPT_FORGETS,         /* what an orderly stop has kept is dropped, and counts */
 	MUTANT_STOPPED_EARLY,        /* the leases of before an orderly stop are not waited for */
+	MUTANT_HEAL_EXTEND_ONLY,     /* a write tells no master that it lacks the lock */
 	MUTANT_HEAL_NO_WAIT,         /* key RESYNC without T_wait */
 	MUTANT_HEAL_ANSWERS,         /* the key is voted on meanwhile */
 	MUTANT_HEAL_ONE,             /* one witness */

@@ -83,6 +83,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_CLEAN_OUTDATED] = "clean-outdated",
 	[MUTANT_KEPT_FORGETS] = "kept-forgets",
 	[MUTANT_STOPPED_EARLY] = "stopped-early",
+	[MUTANT_HEAL_EXTEND_ONLY] = "heal-extend-only",
 	[MUTANT_HEAL_NO_WAIT] = "heal-no-wait",
 	[MUTANT_HEAL_ANSWERS] = "heal-answers",
 	[MUTANT_HEAL_ONE] = "heal-one",

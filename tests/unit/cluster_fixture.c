@@ -281,6 +281,7 @@ void fixture_crash(struct fixture *f, unsigned id)
 void fixture_restart(struct fixture *f, unsigned id)
 {
 	f->node[id].cfg.cid += 0x100;
+	f->node[id].cfg.seed += 0x100;
 	start_node(f, id);
 	for (unsigned k = 1; k <= f->n; k++)
 		if (k != id && !f->node[k].down)

@@ -45,6 +45,18 @@ static uint16_t promised_by(const struct engine *e, const struct op *op)
 	return mask;
 }
 
+/* The masters of @mask get the write @m as a learned copy, or hear by it that they lack the lock.
+ */
+static void send_learned(struct engine *e, const struct op *op, uint16_t mask, struct msg m)
+{
+	struct msg reply;
+	m.req = 0;
+	m.flags = MSG_HAS_VALUE | MSG_HEARSAY;
+	send_masters(e, mask, &m);
+	if (e->masters.self_index != NO_MASTER && (mask & (1u << e->masters.self_index)))
+		(void)master_handle(e, op->hash, &m, &reply);
+}
+
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
 	uint64_t op_id, uint64_t base_op)
 {
@@ -77,10 +89,7 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 	if (op->exact && kind != ACCEPT_IDENTITY && !sticky)
 		m.flags |= MSG_SHORTEN;
 	round_begin(e, op, &m, witnesses);
-	struct msg told = m;
-	told.req = 0;
-	told.flags = MSG_HAS_VALUE | MSG_HEARSAY;
-	send_masters(e, reachable & (uint16_t)~witnesses, &told);
+	send_learned(e, op, reachable & (uint16_t)~witnesses, m);
 	/* PREPARE and ACCEPT together live in one window (protocol.md 2.1, T_att). */
 	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
 }

@@ -65,7 +65,7 @@ static bool on_blocked(
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;
 		return ballot_cover(e, sealed_n);
 	}
-	if (m->type == MSG_EXTEND && !(l->flags & LEASE_IN_REPAIR))
+	if ((m->type == MSG_EXTEND || m->type == MSG_ACCEPT) && !(l->flags & LEASE_IN_REPAIR))
 		repair_hinted(e, hash, m->key);
 	reply->verdict = l->flags & LEASE_IN_REPAIR ? VERDICT_RESYNC : VERDICT_SHADOW;
 	reply->remaining_ns = l->end_ns > e->now.slow_ns ? l->end_ns - e->now.slow_ns : 0;
@@ -188,6 +188,18 @@ static void prolong(struct engine *e, struct lease *l, uint32_t lease_ms)
 	last_until(l, end_ns);
 }
 
+/* An EXTEND by value alone also matches an attempt that has lost against one of the same value. So
+ * it proves nothing of a promise, nor of a lock that is being verified. */
+static void confirm_extended(struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m)
+{
+	struct lease *l = lease_at(e, ref);
+	bool unproven =
+		(l->flags & (LEASE_UNCONFIRMED | LEASE_VERIFY)) != 0 && m->uid.n == 0 && m->n == 0;
+	lease_confirm(e, hash, ref);
+	if (unproven)
+		l->flags |= LEASE_VERIFY;
+}
+
 static bool on_extend(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -207,7 +219,7 @@ static bool on_extend(
 		l->flags |= LEASE_EXTENDED;
 		if (lease_is_visible(l))
 			log_changed(e, hash, l);
-		lease_confirm(e, hash, ref);
+		confirm_extended(e, hash, ref, m);
 		reply->verdict = VERDICT_ACK;
 	} else {
 		lease_verify(e,
@@ -295,6 +307,11 @@ static bool on_accept(
 {
 	if (ref == 0 || !ballot_eq(lease_uid(lease_at(e, ref)), m->uid)) {
 		reply->verdict = VERDICT_ABSENT;
+		/* As for EXTEND: a holder may renew its lease by writes alone. */
+		if (ref == 0)
+			repair_hinted(e, hash, m->key);
+		else
+			lease_verify(e, ref);
 		return true;
 	}
 	struct lease *l = lease_at(e, ref);

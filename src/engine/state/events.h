@@ -40,7 +40,7 @@ struct engine_config {
 	uint32_t max_waiters_per_key;
 	uint32_t tomb_buckets; /* for the freed keys of a slot; 0: as many as suit */
 	uint64_t cid;          /* random, fresh per process start and shard */
-	uint64_t seed;         /* for jitter */
+	uint64_t seed;         /* new at each start: for jitter, and the names of updates */
 	uint64_t ceiling_n;    /* durable ballot ceiling; BALLOT_MAX: no state file */
 	uint64_t start_n;      /* hybrid clock starts above this */
 };

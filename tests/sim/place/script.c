@@ -161,7 +161,7 @@ static void take_answer(struct world *w, unsigned i, const struct act *a)
 	bool locks =
 		a->what == LOCK || a->what == LOCK_WAIT || a->what == TAKE || a->what == RELOCK;
 	bool waits = a->what == LOCK_WAIT || a->what == WAITFOR || a->what == WAITRELEASE;
-	if (a->what == EXTEND && ok)
+	if ((a->what == EXTEND || a->what == UPDATE) && ok)
 		trouble_extended(w, i);
 	if (a->what == EXTEND && a->until != 0 && w->now + a->every * MS < after(a->until) &&
 		client_believes(w, c))

@@ -11,7 +11,7 @@ static uint64_t repair_ns(const struct world *w)
 	return (uint64_t)w->node[1].cfg.attempt_ms * MS * REPAIR_ATTEMPTS;
 }
 
-/* A master that missed a grant learns of it by the next EXTEND. */
+/* A master that missed a grant learns of it by the next EXTEND or write. */
 static bool holders_have_extended(const struct world *w)
 {
 	for (unsigned i = 0; i < w->clients; i++)
