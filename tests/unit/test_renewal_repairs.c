@@ -90,12 +90,92 @@ static void extend_by_value_keeps_no_loser_alive(void **state)
 	outlives_a_restart(f, HOLDER_NODE, OP_EXTEND, LONG_MS);
 }
 
+/* The same with a lease that is renewed seldom: no EXTEND tells the master that it lacks the lock.
+ */
+static void loser_that_is_ruled_out_makes_room_for_the_winner(void **state)
+{
+	(void)state;
+	struct fixture *f = race("holder", LONG_MS);
+	(void)fixture_extend(f, HOLDER_NODE, "k", "holder", LONG_MS);
+	end_race(f);
+	fixture_run_ms(f, LONG_MS / 2);
+	fixture_resync(f, 2);
+	assert_true(renew(f, HOLDER_NODE, OP_EXTEND, LONG_MS));
+	fixture_free(f);
+}
+
+/* Both rivals take the same number, so the token matches the loser, too. */
+static void extend_by_token_keeps_no_loser_alive(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_run_ms(f, 10);
+	fixture_delay_reply(f, 0, 3, MSG_TRYLOCK);
+	f->hold = true;
+	uint64_t won = fixture_lock(f, 1, "k", "holder", LONG_MS);
+	(void)fixture_lock(f, 3, "k", "holder", LONG_MS);
+	f->hold = false;
+	assert_int_equal(fixture_outcome(f, won), OUT_OK);
+	struct op_request extend = {.kind = OP_EXTEND,
+		.key = bytes_str("k"),
+		.value = bytes_str("holder"),
+		.ttl_ms = LONG_MS,
+		.has_ttl = true,
+		.token = fixture_reply(f, won)->token,
+		.has_token = true};
+	assert_int_equal(fixture_outcome(f, fixture_op(f, 1, extend)), OUT_OK);
+	fixture_let_go(f);
+	fixture_run_ms(f, LONG_MS / 2);
+	fixture_resync(f, 2);
+	assert_int_equal(fixture_outcome(f, fixture_op(f, 1, extend)), OUT_OK);
+	fixture_free(f);
+}
+
+/* Master 3 refuses the renewals. Master 2 restarts when the first lease runs out. */
+static void outlives_the_first_lease(struct fixture *f, enum op_kind how)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		assert_true(renew(f, 1, how, LONG_MS));
+		fixture_run_ms(f, LONG_MS / 4 - 100);
+	}
+	fixture_resync(f, 2);
+	assert_true(renew(f, 1, how, LONG_MS));
+	fixture_free(f);
+}
+
+static void copy_that_missed_a_write_does_not_run_out(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "before", LONG_MS);
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "before", "holder")), OUT_OK);
+	fixture_let_go(f);
+	outlives_the_first_lease(f, OP_EXTEND);
+}
+
+/* Master 3 alone has promised a stranger's ballot, and so it refuses sticky writes. */
+static void copy_with_a_higher_promise_does_not_run_out(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
+	fixture_lose(f, 3, 0, MSG_PREPARE);
+	(void)fixture_release(f, 3, "k", "stranger");
+	fixture_let_go(f);
+	outlives_the_first_lease(f, OP_UPDATE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(writes_repair_the_winner_of_a_race),
 		cmocka_unit_test(writes_repair_a_missed_lock),
 		cmocka_unit_test(extend_by_value_keeps_no_loser_alive),
+		cmocka_unit_test(loser_that_is_ruled_out_makes_room_for_the_winner),
+		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
+		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
+		cmocka_unit_test(copy_with_a_higher_promise_does_not_run_out),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,8 +88,8 @@ static void newcomer_finds_its_own_lock(void **state)
 	}
 }
 
-/* Danger: a short wait is over before the first attempt, and a free key is called held. */
-static void newcomer_without_time_tries_at_once(void **state)
+/* Danger: the wait is over before the first attempt, and a free key is called held. */
+static void newcomer_tries_before_its_wait_ends(void **state)
 {
 	(void)state;
 	for (unsigned near = 1; near <= MASTERS; near++) {
@@ -98,7 +98,10 @@ static void newcomer_without_time_tries_at_once(void **state)
 		fixture_let_go(f);
 		release(f, FAR, "waiter");
 		fixture_lose(f, near, 0, MSG_STAND);
-		assert_true(fixture_is_ok(f, fixture_lock_wait(f, near, "k", "again", TTL_MS, 20)));
+		uint64_t again = lock_and_wait(f, near, "again", false);
+		fixture_end_wait(f, near, again);
+		fixture_run_ms(f, AT_ONCE_MS);
+		assert_true(fixture_is_ok(f, again));
 		fixture_free(f);
 	}
 }
@@ -173,7 +176,7 @@ int main(void)
 		cmocka_unit_test(holder_that_asks_again_goes_behind_the_waiter),
 		cmocka_unit_test(newcomer_takes_a_free_key_at_once),
 		cmocka_unit_test(newcomer_finds_its_own_lock),
-		cmocka_unit_test(newcomer_without_time_tries_at_once),
+		cmocka_unit_test(newcomer_tries_before_its_wait_ends),
 		cmocka_unit_test(idempotent_waiter_keeps_its_place),
 		cmocka_unit_test(late_ticket_replaces_no_later_one),
 		cmocka_unit_test(late_return_takes_no_later_ticket),

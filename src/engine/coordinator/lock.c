@@ -430,6 +430,11 @@ void lock_answered(struct engine *e, struct op *op)
 
 static void stop_waiting(struct engine *e, struct op *op)
 {
+	if (op->yields && !op->sent) { /* only an attempt tells that the key is held */
+		op->yields = false;
+		lock_attempt(e, op);
+		return;
+	}
 	if (op->prev.n != 0)
 		abort_attempt(e, op, op->prev, masters_reachable(e, op->slot));
 	give_up(e, op, (enum outcome)op->refusal);

@@ -188,13 +188,12 @@ static void prolong(struct engine *e, struct lease *l, uint32_t lease_ms)
 	last_until(l, end_ns);
 }
 
-/* An EXTEND by value alone also matches an attempt that has lost against one of the same value. So
- * it proves nothing of a promise, nor of a lock that is being verified. */
+/* An EXTEND that names no instance also matches an attempt that has lost against one of the same
+ * value and n. So it proves nothing of a promise, nor of a lock that is being verified. */
 static void confirm_extended(struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m)
 {
 	struct lease *l = lease_at(e, ref);
-	bool unproven =
-		(l->flags & (LEASE_UNCONFIRMED | LEASE_VERIFY)) != 0 && m->uid.n == 0 && m->n == 0;
+	bool unproven = (l->flags & (LEASE_UNCONFIRMED | LEASE_VERIFY)) != 0 && m->uid.n == 0;
 	lease_confirm(e, hash, ref);
 	if (unproven)
 		l->flags |= LEASE_VERIFY;
@@ -322,6 +321,8 @@ static bool on_accept(
 		reply->verdict = VERDICT_HIGHER;
 		reply->b = pb;
 		reply->n = pb.n;
+		if (promised && m->lease_ms != 0)
+			lease_verify(e, ref); /* the others may renew it without this master */
 		return true;
 	}
 	uint64_t longest_ns = UINT64_C(2) * e->cfg.max_lease_ms * NS_PER_MS;

@@ -34,9 +34,6 @@ bool newcomer_yields(struct engine *e, struct op *op)
 		*note = 0;
 	else if (!ticket_is_woken(e, op->hash, op_key(e, op), e->cfg.self))
 		return false;
-	/* Only an attempt tells that the key is held, so there must be time for one. */
-	if (lock_wait_until_ns(e, op) < e->now.fast_ns + YIELD_MS * NS_PER_MS * 2)
-		return false;
 	op->yields = true;
 	op->refusal = OUT_HELD;
 	lock_park(e, op, YIELD_MS * NS_PER_MS);

@@ -173,6 +173,17 @@ static void note_holder(struct engine *e, struct probe *p, uint16_t by)
 	l->flags &= (uint16_t) ~(l->flags & LEASE_ASKED ? LEASE_ASKED : LEASE_VERIFY);
 }
 
+/* A master that has missed a write, or promised a ballot that came to nothing, refuses the holder's
+ * renewals. Its copy must not run out meanwhile. */
+static void keep_up(const struct engine *e, struct lease *l, const struct msg *m)
+{
+	struct sync_entry theirs = {.vb = m->b,
+		.remaining_ns = m->remaining_ns,
+		.flags = m->flags & MSG_HEARSAY ? SYNC_HEARSAY : 0};
+	if (lease_is_visible(l))
+		repair_end(e, l, &theirs);
+}
+
 void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 {
 	uint32_t index = (uint32_t)(m->req & 0xffff);
@@ -183,14 +194,19 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 		return;
 	bool same = m->verdict == VERDICT_LIVE && ballot_eq(m->uid, p->uid);
 	bool without = m->verdict == VERDICT_FREE || (m->verdict == VERDICT_LIVE && !same);
-	if (same)
+	struct lease *l = lease_at(e, p->lease);
+	if (same) {
+		keep_up(e, l, m);
 		note_holder(e, p, (uint16_t)(1u << from_index));
+	}
 	bool sealed = m->n >= p->uid.n;
 	if (!without || !sealed)
 		return; /* SHADOW and RESYNC say nothing; a holder settles it by holding */
 	p->good |= (uint16_t)(1u << from_index);
+	if (m->verdict == VERDICT_LIVE) /* this entry may have kept a repair from beginning */
+		repair_hinted(e, hash_bytes(lease_key(l)), lease_key(l));
 	if (count_bits(p->good) < e->masters.blocking)
 		return;
 	e->stats.dissolved++;
-	lease_end(e, hash_bytes(lease_key(lease_at(e, p->lease))), p->lease);
+	lease_end(e, hash_bytes(lease_key(l)), p->lease);
 }

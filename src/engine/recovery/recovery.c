@@ -212,18 +212,6 @@ static void ask_on(struct engine *e, struct slot_job *j)
 
 /* ---- taking reports in ---- */
 
-/* This master may have missed an EXTEND. Then the lock would soon be on too few masters to outlive
- * the next one that is away. Who has missed a SHORTEN reports an older version, or one that it was
- * told of. A report is a moment old, so what is hardly longer is the same. */
-static void take_longer_end(const struct engine *e, struct lease *l, const struct sync_entry *s)
-{
-	uint64_t end_ns = e->now.slow_ns + s->remaining_ns;
-	bool known = !(l->flags & LEASE_SHORTENED) && !(s->flags & SYNC_HEARSAY) &&
-		     version_cmp(s->vb, lease_vb(e, l)) >= 0;
-	if (known && end_ns > l->end_ns + e->attempt_ns / REST_PARTS)
-		l->end_ns = end_ns;
-}
-
 /* An entry of a report on a slot that votes here. */
 static void compare(struct engine *e, uint64_t hash, const struct sync_entry *s)
 {
@@ -234,7 +222,7 @@ static void compare(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		return;
 	}
 	l->reports++;
-	take_longer_end(e, l, s);
+	repair_end(e, l, s);
 }
 
 /* All entries of a report. False: no room, or one is malformed. */
