@@ -104,6 +104,7 @@ class Lines(TestCase):
                 holder.cmd("RELEASE", "k", "first")
             for join in joins:
                 join(60)
+            granted.sort(key=lambda grant: grant[3])  # threads note their grants after the release
             self.assertEqual([name for name, *_ in granted], ["0", "1"])
             killed.close()
 
