@@ -80,6 +80,21 @@ static void writes_repair_a_missed_lock(void **state)
 	}
 }
 
+/* Master 1 has missed the release before, all its repetitions, and this lock. */
+static void writes_clear_away_the_lock_before(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, HOLDER_NODE, "k", "before", 6 * LONG_MS);
+	fixture_cut(f, HOLDER_NODE, 1, true);
+	assert_int_equal(
+		fixture_outcome(f, fixture_release(f, HOLDER_NODE, "k", "before")), OUT_OK);
+	fixture_lock_ok(f, HOLDER_NODE, "k", "holder", LONG_MS);
+	fixture_run_ms(f, LONG_MS / 2);
+	fixture_cut(f, HOLDER_NODE, 1, false);
+	outlives_a_restart(f, HOLDER_NODE, OP_UPDATE, LONG_MS);
+}
+
 /* The EXTEND makes a lock of the loser's promise, which has the same value. */
 static void extend_by_value_keeps_no_loser_alive(void **state)
 {
@@ -171,6 +186,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(writes_repair_the_winner_of_a_race),
 		cmocka_unit_test(writes_repair_a_missed_lock),
+		cmocka_unit_test(writes_clear_away_the_lock_before),
 		cmocka_unit_test(extend_by_value_keeps_no_loser_alive),
 		cmocka_unit_test(loser_that_is_ruled_out_makes_room_for_the_winner),
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),

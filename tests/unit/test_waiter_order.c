@@ -58,6 +58,26 @@ static void holder_that_asks_again_goes_behind_the_waiter(void **state)
 				asks_again(near, far, idempotent);
 }
 
+/* With one master away, the queue owner's ACK is among those that make the release. */
+static void holder_goes_behind_the_waiter_on_a_bare_majority(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	fixture_crash(f, MASTERS);
+	fixture_lock_ok(f, FAR, "k", "holder", TTL_MS);
+	uint64_t waiter = lock_and_wait(f, 1, "waiter", false);
+	fixture_run_ms(f, AT_ONCE_MS);
+	fixture_delay(f, 1, 0, MSG_TRYLOCK);
+	fixture_delay(f, 0, 1, MSG_TURN);
+	release(f, FAR, "holder");
+	uint64_t again = lock_and_wait(f, FAR, "again", false);
+	fixture_run_ms(f, AT_ONCE_MS);
+	fixture_let_go(f);
+	assert_null(fixture_result(f, again));
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 /* The waiter has come and gone. No timer stands between the new request and its lock. */
 static void newcomer_takes_a_free_key_at_once(void **state)
 {
@@ -174,6 +194,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(holder_that_asks_again_goes_behind_the_waiter),
+		cmocka_unit_test(holder_goes_behind_the_waiter_on_a_bare_majority),
 		cmocka_unit_test(newcomer_takes_a_free_key_at_once),
 		cmocka_unit_test(newcomer_finds_its_own_lock),
 		cmocka_unit_test(newcomer_tries_before_its_wait_ends),
