@@ -12,7 +12,7 @@ import time
 
 from harness import Client, Cluster, TestCase, as_map, background, main
 
-SECONDS = float(os.environ.get("CONTENTION_SECONDS", "12"))
+SECONDS = float(os.environ.get("CONTENTION_SECONDS", "20"))
 CLIENTS = 64
 PROCESSES = 4
 

@@ -20,7 +20,7 @@ EVENTS = 20000
 # that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
-# Random runs seldom find these, and placed faults do not: test_engine_resync and test_engine_config do.
+# Neither random runs nor placed faults have found these: test_engine_resync and test_engine_config do.
 UNIT_TESTED = ("sync-promiseless", "learn-revives")
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
@@ -48,8 +48,7 @@ usage: tools/mutants [SECONDS] [NAME ...]
 Builds the simulator with switches that break a rule each (tests/sim/mutant.h), in build-torture.
 Then every rule, or those named, is broken and seeds are tried from 1 on, {EVENTS} events each,
 until a judge objects, for at most SECONDS of processor time (default 180) a rule. Without a NAME
-the result replaces the table tests/sim/mutants.txt, and rules that other tests find get a tenth of
-that time; with a NAME it is only shown.
+the result replaces the table tests/sim/mutants.txt; with one it is only shown.
 
   --check  run just the seed that the table names for each rule, and the same seed with no rule
            broken: seconds instead of minutes. Says which rows are no longer true
@@ -120,13 +119,12 @@ def simulate(sim, names, seed, runs, seconds, drill=None):
                       used.ru_utime + used.ru_stime)
 
 
-def search(sim, names, seconds, hasty=()):
-    """A result for each name; tells how it goes. Those in `hasty` get a tenth of the time."""
+def search(sim, names, seconds):
+    """A result for each name; tells how it goes."""
     begun = time.monotonic()
     results = {}
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        jobs = {pool.submit(simulate, sim, n, 1, 10**9, 1 + seconds // 10 if n in hasty else seconds): n
-                for n in names}
+        jobs = {pool.submit(simulate, sim, n, 1, 10**9, seconds): n for n in names}
         for done, job in enumerate(concurrent.futures.as_completed(jobs), 1):
             name, r = jobs[job], job.result()
             results[name] = r
@@ -244,7 +242,7 @@ def main(words):
     sim = build()
     if checking:
         return check(sim, names or known)
-    results = search(sim, names or known, seconds, () if names else found_elsewhere())
+    results = search(sim, names or known, seconds)
     if not names:
         write_table(results)
     return report(results, seconds)
