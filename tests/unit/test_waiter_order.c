@@ -126,6 +126,30 @@ static void newcomer_tries_before_its_wait_ends(void **state)
 	}
 }
 
+/* The same for a waiter behind a newcomer that hangs up. */
+static void waiter_behind_a_newcomer_tries_before_its_wait_ends(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	fixture_lock_ok(f, FAR, "k", "holder", TTL_MS);
+	uint64_t waiter = lock_and_wait(f, 1, "waiter", false);
+	fixture_run_ms(f, AT_ONCE_MS);
+	fixture_delay(f, 1, 0, MSG_TRYLOCK);
+	fixture_delay(f, 0, 1, MSG_TURN);
+	release(f, FAR, "holder");
+	fixture_let_go(f);
+	assert_true(fixture_is_ok(f, waiter));
+	release(f, 1, "waiter");
+	fixture_lose(f, FAR, 0, MSG_STAND);
+	uint64_t newcomer = lock_and_wait(f, FAR, "newcomer", false);
+	uint64_t next = lock_and_wait(f, FAR, "next", false);
+	fixture_cancel(f, FAR, newcomer);
+	fixture_end_wait(f, FAR, next);
+	fixture_run_ms(f, AT_ONCE_MS);
+	assert_true(fixture_is_ok(f, next));
+	fixture_free(f);
+}
+
 /* Two clients wait at one node, a third one elsewhere. The first releases as soon as it can. */
 static void idempotent_waiter_keeps_its_place(void **state)
 {
@@ -198,6 +222,7 @@ int main(void)
 		cmocka_unit_test(newcomer_takes_a_free_key_at_once),
 		cmocka_unit_test(newcomer_finds_its_own_lock),
 		cmocka_unit_test(newcomer_tries_before_its_wait_ends),
+		cmocka_unit_test(waiter_behind_a_newcomer_tries_before_its_wait_ends),
 		cmocka_unit_test(idempotent_waiter_keeps_its_place),
 		cmocka_unit_test(late_ticket_replaces_no_later_one),
 		cmocka_unit_test(late_return_takes_no_later_ticket),

@@ -133,7 +133,8 @@ void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left
 		op_run_later(e, next);
 		return;
 	}
-	next->refusal = OUT_HELD; /* known without trying */
+	next->refusal = OUT_HELD; /* known without trying, unless nobody has tried */
+	next->yields = is_untried(left);
 	/* A waiter that leaves does not pass the lock on: another node may have a lower ticket. */
 	lock_park(e, next, (left->quorum_seen != 0 ? left->ttl_ms : POLL_MS) * NS_PER_MS);
 }
