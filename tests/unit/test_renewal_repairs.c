@@ -80,6 +80,26 @@ static void writes_repair_a_missed_lock(void **state)
 	}
 }
 
+/* Master 1 restarts, and the lock is taken between the two reports to it. The first lease is too
+ * short for a repair. */
+static void writes_repair_a_key_in_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 1, 2, MSG_SYNC);
+	fixture_resync(f, 1);
+	fixture_run_ms(f, 5);
+	fixture_lock_ok(f, HOLDER_NODE, "k", "holder", SHORT_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, SHORT_MS / 5);
+	assert_int_equal(fixture_stats(f, 1).shadows, 1);
+	assert_true(renew(f, HOLDER_NODE, OP_UPDATE, LONG_MS));
+	fixture_run_ms(f, SHORT_MS * 3 / 5);
+	fixture_resync(f, 2);
+	assert_true(renew(f, HOLDER_NODE, OP_UPDATE, LONG_MS));
+	fixture_free(f);
+}
+
 /* Master 1 has missed the release before, all its repetitions, and this lock. */
 static void writes_clear_away_the_lock_before(void **state)
 {
@@ -181,17 +201,52 @@ static void copy_with_a_higher_promise_does_not_run_out(void **state)
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 
+/* Master 3 gets no answer when it verifies. That of master 1 is kept, with a year remaining. */
+static bool forge_answer(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	if (to != 3 || m->type != MSG_REPLY || m->req_type != MSG_READ)
+		return false;
+	struct msg *forged = f->lose_arg;
+	if (from == 1 && m->verdict == VERDICT_LIVE) {
+		*forged = *m;
+		forged->value = forged->name = bytes_str("holder");
+		forged->remaining_ns = UINT64_C(365) * 86400 * 1000000000;
+	}
+	return true;
+}
+
+/* Danger: one faulty answer makes a master refuse the key for as long as it says. */
+static void verification_believes_no_lease_beyond_the_longest(void **state)
+{
+	(void)state;
+	struct msg forged = {0};
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
+	f->lose = forge_answer;
+	f->lose_arg = &forged;
+	(void)fixture_extend(f, 1, "k", "stranger", LONG_MS);
+	fixture_run_ms(f, SHORT_MS);
+	assert_int_equal(forged.verdict, VERDICT_LIVE);
+	f->lose = NULL;
+	fixture_msg(f, 1, 3, forged);
+	fixture_run_ms(f, LONG_MS);
+	assert_int_equal(fixture_stats(f, 3).leases, 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(writes_repair_the_winner_of_a_race),
 		cmocka_unit_test(writes_repair_a_missed_lock),
+		cmocka_unit_test(writes_repair_a_key_in_doubt),
 		cmocka_unit_test(writes_clear_away_the_lock_before),
 		cmocka_unit_test(extend_by_value_keeps_no_loser_alive),
 		cmocka_unit_test(loser_that_is_ruled_out_makes_room_for_the_winner),
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
 		cmocka_unit_test(copy_with_a_higher_promise_does_not_run_out),
+		cmocka_unit_test(verification_believes_no_lease_beyond_the_longest),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

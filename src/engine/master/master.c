@@ -325,9 +325,8 @@ static bool on_accept(
 			lease_verify(e, ref); /* the others may renew it without this master */
 		return true;
 	}
-	uint64_t longest_ns = UINT64_C(2) * e->cfg.max_lease_ms * NS_PER_MS;
 	bool witness = is_witness(e, l, m);
-	bool bounded = m->lease_ms <= e->cfg.max_lease_ms && m->remaining_ns <= longest_ns;
+	bool bounded = m->lease_ms <= e->cfg.max_lease_ms && m->remaining_ns <= remaining_max_ns(e);
 	struct side *side = bounded ? lease_side(e, l) : NULL;
 	uint32_t moved = side == NULL ? 0 : lease_set_value(e, hash, ref, m->value);
 	if (moved == 0) {
@@ -421,8 +420,14 @@ bool master_handle(struct engine *e, uint64_t hash, const struct msg *m, struct 
 	}
 }
 
+/* Is the entry about nothing but instances before @n? */
+static bool is_earlier(const struct lease *l, uint64_t n)
+{
+	return lease_is_live(l) ? l->token < n : (l->flags & LEASE_IN_DOUBT) && l->maxn < n;
+}
+
 /* A majority has granted this lock, so it has let go of every earlier one. A copy of such a one
- * here would only keep this master from the lock that is held. */
+ * here, or a doubt, would only keep this master from the lock that is held. */
 void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 {
 	uint32_t ref = lease_find(e, hash, m->key);
@@ -434,8 +439,10 @@ void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 	}
 	if (!slot_votes(e, slot_of(e, hash)))
 		return; /* it is learnt with all others */
-	bool granted = (m->flags & MSG_ANSWER) == 0;
-	if (granted && l != NULL && lease_is_live(l) && m->uid.n > l->token)
+	bool over = !(m->flags & MSG_ANSWER) && l != NULL && is_earlier(l, m->uid.n);
+	if (over && (l->flags & LEASE_IN_REPAIR))
+		ref = repair_stop(e, hash, ref);
+	if (over && ref != 0)
 		lease_end(e, hash, ref);
 	repair_later(e, hash, m->key);
 }

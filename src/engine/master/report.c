@@ -18,10 +18,9 @@ bool lease_describe(const struct engine *e, const struct lease *l, struct sync_e
 	};
 	if (l->flags & LEASE_IN_DOUBT) {
 		ret->flags = SYNC_SHADOW;
-		if (!(l->flags & LEASE_VERIFY))
-			return true;
-		ret->uid = lease_uid(l); /* of one instance, which may be known as a promise only */
-		ret->flags |= l->flags & LEASE_UNCONFIRMED ? SYNC_UNCONFIRMED : 0;
+		ret->uid = lease_doubted(l);
+		if (ret->uid.n != 0 && (l->flags & LEASE_UNCONFIRMED))
+			ret->flags |= SYNC_UNCONFIRMED; /* it is known as a promise only */
 		return true;
 	}
 	ret->value = lease_value(l);

@@ -141,7 +141,7 @@ static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint
 }
 
 /* Nothing is granted until the last instance that may be held has ended. The other masters can rule
- * it out earlier, if it is one that can be named. */
+ * them out earlier. */
 static void doubt(struct engine *e, uint64_t hash, uint32_t ref, const struct count *c, bool over)
 {
 	const struct lease *l = lease_at(e, ref);
@@ -158,8 +158,7 @@ static void doubt(struct engine *e, uint64_t hash, uint32_t ref, const struct co
 	if (side != NULL && side->rival_until_ns > until_ns)
 		until_ns = side->rival_until_ns;
 	lease_put_in_doubt(e, ref, uid, until_ns);
-	if (uid.n != 0)
-		repair_later(e, hash, lease_key(l)); /* it may have been reported by too few only */
+	repair_later(e, hash, lease_key(l)); /* it may have been reported by too few only */
 }
 
 bool learn_depends(const struct engine *e, const struct slot_job *j, uint32_t ref, unsigned missing)

@@ -184,6 +184,11 @@ static void keep_up(const struct engine *e, struct lease *l, const struct msg *m
 		repair_end(e, l, &theirs);
 }
 
+static bool is_asked_for(const struct probe *p, struct ballot uid)
+{
+	return p->uid.cid != 0 ? ballot_eq(uid, p->uid) : uid.n <= p->uid.n;
+}
+
 void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 {
 	uint32_t index = (uint32_t)(m->req & 0xffff);
@@ -192,7 +197,7 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	struct probe *p = &e->recovery.probes[index];
 	if (p->lease == 0 || p->round != (uint32_t)((m->req & ~PROBE_REQ) >> 16))
 		return;
-	bool same = m->verdict == VERDICT_LIVE && ballot_eq(m->uid, p->uid);
+	bool same = m->verdict == VERDICT_LIVE && is_asked_for(p, m->uid);
 	bool without = m->verdict == VERDICT_FREE || (m->verdict == VERDICT_LIVE && !same);
 	struct lease *l = lease_at(e, p->lease);
 	if (same) {

@@ -516,14 +516,31 @@ static void work_on(struct engine *e, struct slot_job *j)
 	}
 }
 
+/* An operator restarts the next master when this one is through. Once that one is away, too few may
+ * be left to rule a doubt out. */
+static bool waits_for_doubts(struct engine *e)
+{
+	if (e->recovery.doubts_until_ns == 0)
+		e->recovery.doubts_until_ns = e->now.slow_ns + 2 * e->attempt_ns / DOUBT_PARTS;
+	if (e->table.n_in_doubt == 0 || e->now.slow_ns >= e->recovery.doubts_until_ns)
+		return false;
+	recovery_look_at(e, e->now.slow_ns + e->attempt_ns / REST_PARTS);
+	return true;
+}
+
 static void check_compared(struct engine *e)
 {
 	bool busy = e->recovery.next_compare < e->cfg.slots;
 	for (unsigned i = 0; i < SLOT_JOBS && !busy; i++)
 		busy = e->recovery.jobs[i].state != JOB_NONE &&
 		       e->recovery.jobs[i].kind == JOB_COMPARE;
-	if (busy || e->repairs.of_pass > 0)
+	if (busy || e->repairs.of_pass > 0) {
+		e->recovery.doubts_until_ns = 0;
 		return;
+	}
+	if (waits_for_doubts(e))
+		return;
+	e->recovery.doubts_until_ns = 0;
 	e->recovery.comparing = false;
 	e->recovery.in_background = e->recovery.in_background && e->recovery.compare_wanted;
 	if (e->recovery.compare_wanted) /* again: something was missed since it began */

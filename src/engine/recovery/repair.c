@@ -122,13 +122,10 @@ static void give_up(struct engine *e, struct repair *h)
 	if (again)
 		repair_later(e, hash, lease_key(lease_at(e, ref)));
 	struct lease *l = lease_at(e, ref);
-	if ((l->flags & LEASE_IN_DOUBT) && e->now.slow_ns < l->end_ns) {
-		l->reports = 0;
-		lease_flags(e, l, 0, LEASE_IN_REPAIR | LEASE_SEALED);
-		lease_rearm(e, ref);
-	} else {
+	if ((l->flags & LEASE_IN_DOUBT) && e->now.slow_ns < l->end_ns)
+		lease_put_in_doubt(e, ref, lease_doubted(l), l->end_ns);
+	else
 		lease_end(e, hash, ref);
-	}
 }
 
 uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref)
@@ -201,8 +198,8 @@ static void stop_voting(struct engine *e, struct repair *h)
 	} else if (ref == 0) {
 		ref = lease_block(e, h->hash, repair_key(e, h));
 	} else if ((lease_at(e, ref)->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT) {
-		promise_drop_answers(e, lease_at(e, ref)); /* from now on only the heal ends it */
-		lease_flags(e, lease_at(e, ref), LEASE_IN_REPAIR, LEASE_VERIFY);
+		promise_drop_answers(e, lease_at(e, ref)); /* it is asked about afterwards */
+		lease_flags(e, lease_at(e, ref), LEASE_IN_REPAIR, 0);
 	} else {
 		ref = 0; /* LIVE */
 	}
@@ -271,7 +268,8 @@ void repair_end(const struct engine *e, struct lease *l, const struct sync_entry
 {
 	uint64_t end_ns = e->now.slow_ns + s->remaining_ns;
 	bool known = !(l->flags & LEASE_SHORTENED) && !(s->flags & SYNC_HEARSAY) &&
-		     version_cmp(s->vb, lease_vb(e, l)) >= 0;
+		     version_cmp(s->vb, lease_vb(e, l)) >= 0 &&
+		     s->remaining_ns <= remaining_max_ns(e);
 	if (known && end_ns > l->end_ns + e->attempt_ns / SAME_PARTS)
 		l->end_ns = end_ns;
 }

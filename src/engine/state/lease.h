@@ -32,7 +32,7 @@ enum lease_flag {
 /* A live entry: one cache line, then key and value. */
 struct lease {
 	uint64_t token; /* uid.n */
-	uint64_t cid;   /* uid.cid */
+	uint64_t cid;   /* uid.cid; 0 in doubt: because of any instance up to the token */
 	uint64_t maxn;
 	uint64_t end_ns;  /* slow clock */
 	int64_t since_ns; /* slow clock; negative: before this machine was booted */

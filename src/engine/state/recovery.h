@@ -128,6 +128,7 @@ struct recovery {
 	bool comparing;
 	uint64_t mending_until_ns; /* slow clock: so long at most, the next change of the masters
 				    * waits for the comparison after the last one */
+	uint64_t doubts_until_ns;  /* slow clock; not 0: the comparison waits only for doubts */
 	uint64_t compare_after_ns; /* slow clock; not before: the last pass left something out */
 	uint64_t due_ns;           /* slow clock; UINT64_MAX: nothing to do */
 	uint64_t job_seq;

@@ -195,6 +195,12 @@ static inline uint64_t lease_held_ns(const struct lease *l, const struct engine_
 	return held_ns > 0 ? (uint64_t)held_ns : 0; /* lease_new() */
 }
 
+/* No master keeps a lease for longer. A peer that says so is not believed. */
+static inline uint64_t remaining_max_ns(const struct engine *e)
+{
+	return UINT64_C(2) * e->cfg.max_lease_ms * NS_PER_MS;
+}
+
 static inline bool lease_is_live(const struct lease *l)
 {
 	return (l->flags & LEASE_NOT_LIVE) == 0;
@@ -210,6 +216,13 @@ static inline bool lease_is_visible(const struct lease *l)
 static inline bool lease_is_asked_about(const struct lease *l)
 {
 	return (l->flags & (LEASE_UNCONFIRMED | LEASE_VERIFY)) != 0;
+}
+
+/* The one instance because of which the key is in doubt, or {0, 0}. A repair that has taken a
+ * report in has put another instance in its place. */
+static inline struct ballot lease_doubted(const struct lease *l)
+{
+	return (l->flags & LEASE_VERIFY) && l->cid != 0 ? lease_uid(l) : (struct ballot){0};
 }
 
 static inline bool slot_votes(const struct engine *e, uint16_t slot)

@@ -201,31 +201,29 @@ void lease_note_end(struct engine *e, uint64_t hash, const struct msg *m)
 		l->flags |= LEASE_SEALED;
 }
 
-/* The SHADOW of one instance goes as soon as the others rule that out (promise.c). */
-static void doubt_instance(struct engine *e, uint32_t ref, struct ballot uid)
+/* A doubt ends as soon as the others rule out what it is about (promise.c). */
+static void verify_doubt(struct engine *e, uint32_t ref, struct ballot uid)
 {
 	struct lease *l = lease_at(e, ref);
-	l->token = uid.n;
-	l->cid = uid.cid;
 	l->maxn = uid.n > l->maxn ? uid.n : l->maxn;
-	if (uid.n != 0)
-		l->flags |= LEASE_VERIFY;
-	uint64_t ask_ns = e->now.slow_ns + e->attempt_ns / DOUBT_PARTS;
-	bool asks = uid.n != 0 && ask_ns < l->end_ns;
+	l->token = uid.cid != 0 ? uid.n : l->maxn;
+	l->cid = uid.cid;
+	l->flags |= LEASE_VERIFY;
+	bool votes = slot_votes(e, slot_of(e, hash_bytes(lease_key(l))));
+	uint64_t ask_ns = e->now.slow_ns + (votes ? 0 : e->attempt_ns / DOUBT_PARTS);
 	wheel_remove(&e->table.wheel, ref);
-	wheel_add(&e->table.wheel, ref, asks ? ask_ns : l->end_ns);
+	wheel_add(&e->table.wheel, ref, ask_ns < l->end_ns ? ask_ns : l->end_ns);
 }
 
 void lease_put_in_doubt(struct engine *e, uint32_t ref, struct ballot uid, uint64_t until_ns)
 {
-	CHECK_SLOW(slot_is_learnt(e, slot_of(e, hash_bytes(lease_key(lease_at(e, ref))))));
 	struct lease *l = lease_at(e, ref);
 	bool promise = (l->flags & LEASE_UNCONFIRMED) && ballot_eq(uid, lease_uid(l));
 	promise_drop_answers(e, l);
 	learn_forget_reports(e, l);
 	lease_flags(e, l, LEASE_IN_DOUBT | (promise ? LEASE_UNCONFIRMED : 0), UINT16_MAX);
 	l->end_ns = until_ns;
-	doubt_instance(e, ref, uid);
+	verify_doubt(e, ref, uid);
 }
 
 static void end(struct engine *e, uint64_t hash, uint32_t ref, bool wake)
@@ -474,9 +472,9 @@ uint32_t lease_restore(struct engine *e, uint64_t hash, const struct sync_entry 
 		return 0;
 	struct lease *l = lease_at(e, ref);
 	l->reports = 0;
-	if ((l->flags & LEASE_IN_DOUBT) && l->token != 0)
-		l->flags |= LEASE_VERIFY;
-	if (lease_is_asked_about(l))
+	if (l->flags & LEASE_IN_DOUBT)
+		verify_doubt(e, ref, lease_uid(l));
+	else if (lease_is_asked_about(l))
 		lease_rearm(e, ref);
 	return ref;
 }

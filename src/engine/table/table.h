@@ -58,7 +58,7 @@ uint32_t lease_replace(
 /* Enough masters have reported the entry: from now on this master holds it. */
 void lease_accept_reports(struct engine *e, struct lease *l);
 void learn_forget_reports(struct engine *e, struct lease *l);
-/* The key is in doubt until @until_ns, because of @uid; {0, 0}: of no single instance. */
+/* The key is in doubt until @until_ns, because of @uid; {0, 0}: of any instance so far. */
 void lease_put_in_doubt(struct engine *e, uint32_t ref, struct ballot uid, uint64_t until_ns);
 /* An entry for a key on which this master does not vote. */
 uint32_t lease_block(struct engine *e, uint64_t hash, struct bytes key);

@@ -166,6 +166,13 @@ const struct scenario scenarios[] = {
 		.ms = 700, .faults_ms = 100, .max_lease_ms = 3000,
 		.acts = ACTS{{0, OPERATOR, ISOLATE, 3, 20}, {4, A, LOCK, 1, 3000},
 			{40, A, UPDATE, 1}, {500, OPERATOR, RESTART, 2}, {0}}},
+	{"stale-value",
+		"a master misses a write and refuses extensions; a node restarts when the first "
+		"lease is over",
+		.ms = 750, .faults_ms = 60, .max_lease_ms = 1500,
+		.acts = ACTS{{0, A, LOCK, 1, 600}, {8, OPERATOR, ISOLATE, 3, 6}, {9, A, UPDATE, 1},
+			{30, A, EXTEND, 1, 600, .every = 140, .until = 600},
+			{620, OPERATOR, RESTART, 2}, {0}}},
 	{"two-keys", "keys that share a tombstone", .ms = 250,
 		.acts = ACTS{{0, A, LOCK, 1, 100}, {0, B, LOCK, 2, 100, .key = 1},
 			{6, A, RELEASE, 1}, {8, C, READ, 3}, {10, B, RELEASE, 3, .key = 1},
@@ -284,6 +291,13 @@ const struct scenario scenarios[] = {
 		.acts = ACTS{{0, OPERATOR, SHUTDOWN, 3, 60}, {10, A, LOCK, 1, 1500},
 			{62, OPERATOR, SHUTDOWN, 2, 60}, {75, B, LOCK, 1, 100, 3, .key = 1},
 			{95, B, RELEASE, 1, .key = 1}, {0}}},
+	{"busy-restart",
+		"a key changes hands between two reports to a master that has restarted; then the "
+		"next one restarts",
+		.ms = 400, .far = 2, .max_lease_ms = 3000,
+		.acts = ACTS{{0, OPERATOR, SHUTDOWN, 3, 10}, {20, B, LOCK, 1, 3000},
+			{40, A, READ, 1}, {71, B, RELEASE, 1}, {71, A, LOCK, 1, 3000},
+			{90, A, RELEASE, 1}, {95, OPERATOR, SHUTDOWN, 2, 10}, {0}}},
 	{"missed-by-turns",
 		"one master misses a release and the next lock, another one the next release; "
 		"then the third one leaves",

@@ -1,0 +1,169 @@
+/* A master restarts while a client takes and releases a key all the time. The others report at
+ * different moments, so the master is in doubt. Danger: the doubt stays, the next master that
+ * restarts learns it, and the two refuse the free key for a whole lease. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { LEASE_MS = 30000, WAIT_MS = 1020 /* T_wait */, ASKED_MS = 140 /* T_att / 8 */ };
+
+static void restart(struct fixture *f, unsigned id)
+{
+	fixture_resync(f, id);
+	fixture_run_ms(f, 5);
+}
+
+static void release_ok(struct fixture *f, const char *value)
+{
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", value)), OUT_OK);
+}
+
+/* Master 1 reports the lock "first" to master 3. Master 2 reports later: @second, or nothing. */
+static struct fixture *doubt_of_master_3(const char *second)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "first", LEASE_MS);
+	fixture_delay(f, 3, 2, MSG_SYNC);
+	restart(f, 3);
+	fixture_lose(f, 1, 3, MSG_RELEASE);
+	release_ok(f, "first");
+	if (second != NULL)
+		fixture_lock_ok(f, 1, "k", second, LEASE_MS);
+	return f;
+}
+
+static void assert_doubts(const struct fixture *f, unsigned n)
+{
+	assert_int_equal(fixture_stats(f, 3).slots_voting, 1);
+	assert_int_equal(fixture_stats(f, 3).shadows, n);
+}
+
+static void assert_free_after_the_next_restart(struct fixture *f)
+{
+	restart(f, 2);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "last", LEASE_MS), OUT_OK);
+	fixture_free(f);
+}
+
+/* The comparison that follows the recovery does not get through, and so begins no repair. */
+static void finish_recovery(struct fixture *f)
+{
+	f->n_rules = 0;
+	fixture_lose(f, 3, 0, MSG_SYNC);
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_run_ms(f, 5);
+	assert_doubts(f, 1);
+}
+
+static void later_grant_ends_the_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_of_master_3(NULL);
+	finish_recovery(f);
+	fixture_lock_ok(f, 1, "k", "next", LEASE_MS);
+	assert_doubts(f, 0);
+	release_ok(f, "next");
+	fixture_let_go(f);
+	assert_free_after_the_next_restart(f);
+}
+
+/* The comparison finds "second", and the master stops voting on the key to repair it. */
+static struct fixture *doubt_in_repair(void)
+{
+	struct fixture *f = doubt_of_master_3("second");
+	fixture_let_go(f);
+	fixture_run_ms(f, 5);
+	assert_doubts(f, 1);
+	assert_true(fixture_stats(f, 3).healing);
+	release_ok(f, "second");
+	return f;
+}
+
+static void later_grant_ends_a_doubt_in_repair(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_in_repair();
+	fixture_lock_ok(f, 1, "k", "next", LEASE_MS);
+	assert_doubts(f, 0);
+	release_ok(f, "next");
+	assert_free_after_the_next_restart(f);
+}
+
+/* When the master calls itself active, its operator goes on. */
+static void doubt_is_verified_before_the_master_is_active(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_in_repair();
+	while (fixture_stats(f, 3).healing)
+		fixture_run_ms(f, 1);
+	assert_doubts(f, 0);
+	assert_free_after_the_next_restart(f);
+}
+
+static void doubt_of_two_instances_is_ruled_out(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_of_master_3("second");
+	finish_recovery(f);
+	release_ok(f, "second");
+	fixture_run_ms(f, ASKED_MS);
+	assert_doubts(f, 0);
+	fixture_let_go(f);
+	assert_free_after_the_next_restart(f);
+}
+
+/* Master 1 has a copy of a released lock. The lock "held" rests on master 2 and on the vote that
+ * master 3 forgets. */
+static struct fixture *doubt_of_a_held_lock(struct ballot *ret_held)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "before", WAIT_MS + ASKED_MS / 2);
+	fixture_cut(f, 2, 1, true);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "before")), OUT_OK);
+	uint64_t tag = fixture_lock(f, 2, "k", "held", LEASE_MS);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	*ret_held = (struct ballot){fixture_reply(f, tag)->token, f->node[2].cfg.cid};
+	restart(f, 3);
+	assert_doubts(f, 1);
+	return f;
+}
+
+static void assert_no_second_holder(struct fixture *f)
+{
+	fixture_run_ms(f, LEASE_MS / 6);
+	assert_doubts(f, 1);
+	assert_int_not_equal(fixture_lock_at_last(f, 1, "k", "rival", LEASE_MS), OUT_OK);
+	fixture_free(f);
+}
+
+static void doubt_of_two_instances_stays_while_one_is_held(void **state)
+{
+	(void)state;
+	struct ballot held;
+	assert_no_second_holder(doubt_of_a_held_lock(&held));
+}
+
+static void late_confirm_of_the_doubted_lock_ends_nothing(void **state)
+{
+	(void)state;
+	struct ballot held;
+	struct fixture *f = doubt_of_a_held_lock(&held);
+	fixture_msg(f, 2, 3, (struct msg){.type = MSG_CONFIRM, .key = bytes_str("k"), .uid = held});
+	assert_no_second_holder(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(later_grant_ends_the_doubt),
+		cmocka_unit_test(later_grant_ends_a_doubt_in_repair),
+		cmocka_unit_test(doubt_is_verified_before_the_master_is_active),
+		cmocka_unit_test(doubt_of_two_instances_is_ruled_out),
+		cmocka_unit_test(doubt_of_two_instances_stays_while_one_is_held),
+		cmocka_unit_test(late_confirm_of_the_doubted_lock_ends_nothing),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
