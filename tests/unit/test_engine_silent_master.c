@@ -185,6 +185,23 @@ static void slow_masters_are_waited_for(void **state)
 	fixture_free(f);
 }
 
+/* The attempt has one vote and one refusal when the link to the third master breaks. */
+static void split_attempt_does_not_wait_for_a_lost_link(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+	fixture_delay(f, 1, 3, MSG_RELEASE);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "holder")), OUT_OK);
+	fixture_delay(f, 3, 2, MSG_TRYLOCK);
+	uint64_t tag = fixture_lock(f, 3, "k", "next", TTL_MS);
+	fixture_crash(f, 2);
+	fixture_let_go(f);
+	fixture_run_ms(f, AT_ONCE_MS);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -195,6 +212,7 @@ int main(void)
 		cmocka_unit_test(turn_of_an_owner_that_is_heard_again_counts),
 		cmocka_unit_test(slow_masters_are_waited_for),
 		cmocka_unit_test(rivals_do_not_wait_for_a_silent_master),
+		cmocka_unit_test(split_attempt_does_not_wait_for_a_lost_link),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -94,8 +94,8 @@ void config_tick(struct engine *e)
 		struct op *op = op_at(e, e->masters.void_next++);
 		(void)op_renew(e, op);
 		ticket_check_owner(e, op);
-		if (op->state == OPS_LOCK_TRY && masters_silent(e) != 0)
-			lock_answered(e, op); /* it may wait for a silent master alone */
+		if (op->state == OPS_LOCK_TRY)
+			lock_answered(e, op); /* it may wait only for a master that is away */
 	}
 	if (e->masters.void_next >= e->ops.touched)
 		e->masters.void_next = UINT32_MAX;

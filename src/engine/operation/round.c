@@ -125,7 +125,8 @@ unsigned round_outstanding(const struct op *op)
 
 bool round_is_awaited(const struct engine *e, const struct op *op)
 {
-	return (op->asked & ~(op->answered | masters_silent(e))) != 0;
+	uint16_t there = op->asked & masters_reachable(e, op->slot);
+	return (there & ~(op->answered | masters_silent(e))) != 0;
 }
 
 unsigned round_count(const struct engine *e, const struct op *op, uint8_t verdict)
