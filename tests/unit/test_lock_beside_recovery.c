@@ -1,5 +1,5 @@
-/* A key is held, and one master answers RESYNC before the last HELD has come. Danger: the
- * coordinator gives up each attempt too early to learn that the key is held. */
+/* A key is held, and one master answers RESYNC. Dangers: the coordinator gives up each attempt too
+ * early to learn that the key is held; a waiter loses its place, or is not woken. */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
@@ -43,11 +43,33 @@ static void waiter_at_a_master_that_repairs_keeps_its_place(void **state)
 	fixture_free(f);
 }
 
+/* The master that has restarted is the queue owner of some of these keys. The lock ends while its
+ * answer to the STAND is under way. */
+static void queue_owner_that_does_not_vote_wakes_its_waiter(void **state)
+{
+	(void)state;
+	for (char key[] = "a"; key[0] <= 'l'; key[0]++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_lock_ok(f, 1, key, "holder", TTL_MS);
+		fixture_crash(f, 3);
+		fixture_restart(f, 3);
+		fixture_run_ms(f, AT_ONCE_MS);
+		fixture_delay_reply(f, 3, 2, MSG_STAND);
+		uint64_t tag = fixture_lock_wait(f, 2, key, "waiter", TTL_MS, WAIT_MS);
+		assert_int_equal(fixture_outcome(f, fixture_release(f, 1, key, "holder")), OUT_OK);
+		fixture_let_go(f);
+		fixture_run_ms(f, AT_ONCE_MS);
+		assert_true(fixture_is_ok(f, tag));
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(held_key_is_called_held_while_a_master_recovers),
 		cmocka_unit_test(waiter_at_a_master_that_repairs_keeps_its_place),
+		cmocka_unit_test(queue_owner_that_does_not_vote_wakes_its_waiter),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -210,17 +210,18 @@ void queue_key_granted(struct engine *e, uint64_t hash, struct bytes key, uint8_
 	due_at(e, t, e->now.slow_ns + e->attempt_ns);
 }
 
-/* Only what is a lock says when it ends: a promise that is given up wakes nobody. */
+/* Only what is a lock says when it ends: a promise that is given up wakes nobody. Nor does a
+ * master hear of it that does not vote. */
 bool end_is_noticed(struct engine *e, uint64_t hash, struct bytes key)
 {
-	return lease_shown(e, hash, key) != NULL;
+	return slot_votes(e, slot_of(e, hash)) && lease_shown(e, hash, key) != NULL;
 }
 
 /* A young promise is about to become a lock, or to be given up. */
 static bool may_be_free(struct engine *e, uint64_t hash, struct bytes key)
 {
 	uint32_t ref = lease_find(e, hash, key);
-	if (ref == 0 || !lease_is_live(lease_at(e, ref)))
+	if (ref == 0 || !lease_is_live(lease_at(e, ref)) || !slot_votes(e, slot_of(e, hash)))
 		return true;
 	const struct lease *l = lease_at(e, ref);
 	return !lease_is_visible(l) && lease_held_ns(l, &e->now) >= e->attempt_ns;
@@ -251,7 +252,7 @@ void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool en
 
 void ticket_wake_next(struct engine *e, uint64_t hash, struct bytes key)
 {
-	if (slot_votes(e, slot_of(e, hash)) && may_be_free(e, hash, key))
+	if (may_be_free(e, hash, key))
 		queue_wake_first(e, hash, key, false);
 }
 
@@ -316,7 +317,7 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 			ticket_wake_next(e, hash, m->key);
 		return;
 	}
-	if (t == NULL && slot_votes(e, slot_of(e, hash)))
+	if (t == NULL)
 		t = ticket_new(e, hash, m->key, from);
 	struct msg reply = {.type = MSG_REPLY,
 		.req_type = MSG_STAND,
