@@ -112,6 +112,10 @@ enum mutant {
 	MUTANT_HEAL_NEVER,           /* what a master has missed is never repaired */
 	MUTANT_HEAL_TRUSTS,          /* a lock that one more master has is not verified */
 	MUTANT_HEAL_SHORT,           /* an extension that was missed stays missed */
+	MUTANT_HEAL_HASTY,           /* a master is active while it repairs a later lock */
+	MUTANT_HEAL_UNHEARD,         /* ... or before answers and CONFIRMs can have come */
+	MUTANT_HEAL_SLOW,            /* a comparison verifies after T_promise */
+	MUTANT_HEAL_LONG,            /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_STOPPED_FORGETS,      /* what was released just before an orderly stop comes back */
 	/* membership, 2.10 */
 	MUTANT_QUORUM_FIXED,     /* as many votes as the first configuration needed */

@@ -115,6 +115,117 @@ static void doubt_of_two_instances_is_ruled_out(void **state)
 	assert_free_after_the_next_restart(f);
 }
 
+/* As an operator does it: the next master goes when the last one is active. */
+static void roll_on(struct fixture *f)
+{
+	for (unsigned ms = 0; fixture_stats(f, 3).slots_voting == 0 || fixture_stats(f, 3).healing;
+		ms++) {
+		assert_true(ms < LEASE_MS / 4);
+		fixture_run_ms(f, 1);
+	}
+	restart(f, 2);
+}
+
+static void assert_held_after_the_next_restart(struct fixture *f)
+{
+	roll_on(f);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "k", "held", LEASE_MS)), OUT_OK);
+	fixture_free(f);
+}
+
+/* Master 3 refuses it, so it begins on a bare majority. */
+static void lock_that_ends_a_doubt_outlives_the_next_restart(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_of_master_3(NULL);
+	fixture_let_go(f);
+	fixture_run_ms(f, 5);
+	assert_doubts(f, 1);
+	fixture_lock_ok(f, 1, "k", "held", LEASE_MS);
+	assert_held_after_the_next_restart(f);
+}
+
+static void lock_taken_during_a_repair_outlives_the_next_restart(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay_reply(f, 2, 3, MSG_SYNC);
+	restart(f, 3);
+	fixture_lock_ok(f, 1, "k", "first", LEASE_MS); /* after both reports */
+	fixture_let_go(f);
+	fixture_run_ms(f, WAIT_MS / 2);
+	assert_int_equal(fixture_stats(f, 3).resync, 1);
+	release_ok(f, "first");
+	fixture_lock_ok(f, 1, "k", "held", LEASE_MS);
+	assert_held_after_the_next_restart(f);
+}
+
+/* Master 3 has refused it just before its first vote. The CONFIRM comes after the comparison. */
+static void lock_under_way_outlives_the_next_restart(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	restart(f, 3);
+	fixture_delay(f, 1, 2, MSG_TRYLOCK);
+	uint64_t tag = fixture_lock(f, 1, "k", "held", LEASE_MS);
+	f->n_rules = 0;
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_run_ms(f, 5);
+	assert_true(fixture_stats(f, 3).healing);
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	assert_held_after_the_next_restart(f);
+}
+
+/* Master 3 does not vote yet, so it gets no RELEASE from its own node. Older reports have the lock.
+ */
+static void copy_of_a_released_lock_is_gone_before_the_master_is_active(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "first", LEASE_MS);
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	restart(f, 3);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 3, "k", "first")), OUT_OK);
+	fixture_let_go(f);
+	roll_on(f);
+	fixture_lock_ok(f, 1, "k", "last", LEASE_MS);
+	fixture_free(f);
+}
+
+/* Master 3 doubts because of "first", and of "second", whose lease is @ttl_ms. */
+static struct fixture *doubt_of_a_shorter_lease(uint32_t ttl_ms)
+{
+	struct fixture *f = doubt_of_master_3(NULL);
+	fixture_lock_ok(f, 1, "k", "second", ttl_ms);
+	fixture_let_go(f);
+	fixture_run_ms(f, ASKED_MS);
+	assert_doubts(f, 1);
+	return f;
+}
+
+static void repaired_lock_ends_with_its_own_lease(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_of_a_shorter_lease(LEASE_MS / 6);
+	roll_on(f);
+	fixture_run_ms(f, LEASE_MS / 6);
+	fixture_lock_ok(f, 1, "k", "last", LEASE_MS);
+	fixture_free(f);
+}
+
+/* The lease is too short for a repair, and is still held when the master first verifies. */
+static void doubt_is_verified_again_before_the_master_is_active(void **state)
+{
+	(void)state;
+	struct fixture *f = doubt_of_a_shorter_lease(LEASE_MS / 12);
+	release_ok(f, "second");
+	roll_on(f);
+	fixture_lock_ok(f, 1, "k", "last", LEASE_MS);
+	fixture_free(f);
+}
+
 /* Master 1 has a copy of a released lock. The lock "held" rests on master 2 and on the vote that
  * master 3 forgets. */
 static struct fixture *doubt_of_a_held_lock(struct ballot *ret_held)
@@ -135,6 +246,7 @@ static void assert_no_second_holder(struct fixture *f)
 {
 	fixture_run_ms(f, LEASE_MS / 6);
 	assert_doubts(f, 1);
+	assert_false(fixture_stats(f, 3).healing); /* it waits for no doubt for ever */
 	assert_int_not_equal(fixture_lock_at_last(f, 1, "k", "rival", LEASE_MS), OUT_OK);
 	fixture_free(f);
 }
@@ -162,6 +274,12 @@ int main(void)
 		cmocka_unit_test(later_grant_ends_a_doubt_in_repair),
 		cmocka_unit_test(doubt_is_verified_before_the_master_is_active),
 		cmocka_unit_test(doubt_of_two_instances_is_ruled_out),
+		cmocka_unit_test(lock_that_ends_a_doubt_outlives_the_next_restart),
+		cmocka_unit_test(lock_taken_during_a_repair_outlives_the_next_restart),
+		cmocka_unit_test(lock_under_way_outlives_the_next_restart),
+		cmocka_unit_test(copy_of_a_released_lock_is_gone_before_the_master_is_active),
+		cmocka_unit_test(repaired_lock_ends_with_its_own_lease),
+		cmocka_unit_test(doubt_is_verified_again_before_the_master_is_active),
 		cmocka_unit_test(doubt_of_two_instances_stays_while_one_is_held),
 		cmocka_unit_test(late_confirm_of_the_doubted_lock_ends_nothing),
 	};

@@ -325,8 +325,10 @@ static void settle_compared(struct engine *e, const struct slot_job *j, uint32_t
 		return;
 	bool old = l->since_ns < (int64_t)j->begun_ns;
 	bool few = l->reports + 1U < e->masters.blocking;
-	if (old && few && !(l->flags & LEASE_UNCONFIRMED))
+	if (old && few && !(l->flags & LEASE_UNCONFIRMED)) {
 		lease_verify(e, ref);
+		promise_due(e, ref); /* at once: the next restart would spread the copy */
+	}
 	l->reports = 0;
 }
 
@@ -517,12 +519,16 @@ static void work_on(struct engine *e, struct slot_job *j)
 }
 
 /* An operator restarts the next master when this one is through. Once that one is away, too few may
- * be left to rule a doubt out. */
-static bool waits_for_doubts(struct engine *e)
+ * be left to rule a copy or a doubt out, or to repair a lock that this master has refused. The
+ * first wait is for answers and CONFIRMs under way. The longer one is enough to verify a doubt
+ * three times, and for three repairs in a row. */
+static bool waits_for_keys(struct engine *e)
 {
-	if (e->recovery.doubts_until_ns == 0)
-		e->recovery.doubts_until_ns = e->now.slow_ns + 2 * e->attempt_ns / DOUBT_PARTS;
-	if (e->table.n_in_doubt == 0 || e->now.slow_ns >= e->recovery.doubts_until_ns)
+	if (e->recovery.compared_ns == 0)
+		e->recovery.compared_ns = e->now.slow_ns;
+	bool open = e->table.n_in_doubt > 0 || e->repairs.used > 0;
+	uint64_t wait_ns = e->attempt_ns / AGAIN_PARTS + (open ? 2 * e->promise_ns : 0);
+	if (e->recovery.compare_wanted || e->now.slow_ns >= e->recovery.compared_ns + wait_ns)
 		return false;
 	recovery_look_at(e, e->now.slow_ns + e->attempt_ns / REST_PARTS);
 	return true;
@@ -535,12 +541,12 @@ static void check_compared(struct engine *e)
 		busy = e->recovery.jobs[i].state != JOB_NONE &&
 		       e->recovery.jobs[i].kind == JOB_COMPARE;
 	if (busy || e->repairs.of_pass > 0) {
-		e->recovery.doubts_until_ns = 0;
+		e->recovery.compared_ns = 0;
 		return;
 	}
-	if (waits_for_doubts(e))
+	if (waits_for_keys(e))
 		return;
-	e->recovery.doubts_until_ns = 0;
+	e->recovery.compared_ns = 0;
 	e->recovery.comparing = false;
 	e->recovery.in_background = e->recovery.in_background && e->recovery.compare_wanted;
 	if (e->recovery.compare_wanted) /* again: something was missed since it began */

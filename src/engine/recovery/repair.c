@@ -282,6 +282,7 @@ static void ask(struct engine *e, struct repair *h, enum repair_state state)
 	h->answered = 0;
 	h->reports = 0;
 	h->unsaid = false;
+	h->end_ns = 0;
 	if (count_bits(h->asked) < e->masters.blocking) {
 		give_up_for_now(e, h);
 		return;
@@ -329,6 +330,8 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 		return;
 	}
 	struct lease *l = lease_at(e, ref);
+	if (e->now.slow_ns + s->remaining_ns > h->end_ns)
+		h->end_ns = e->now.slow_ns + s->remaining_ns;
 	if (l->reports < e->masters.blocking)
 		return;
 	if (!ballot_cover(e, l->maxn)) {
@@ -336,6 +339,7 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 		return;
 	}
 	ballot_merge(e, l->maxn);
+	l->end_ns = h->end_ns; /* a doubt may have been about a longer lease */
 	lease_flags(e, l, 0, LEASE_IN_REPAIR | LEASE_IN_DOUBT);
 	lease_accept_reports(e, l);
 	l->reports = 0;

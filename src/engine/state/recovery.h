@@ -91,6 +91,7 @@ enum repair_state {
 struct repair {
 	struct wheel_link wheel; /* must be first */
 	uint64_t due_ns;         /* slow clock */
+	uint64_t end_ns;         /* ASK: the latest end that was reported */
 	uint64_t hash;
 	struct ballot uid;
 	uint32_t block; /* the key, arena */
@@ -128,7 +129,7 @@ struct recovery {
 	bool comparing;
 	uint64_t mending_until_ns; /* slow clock: so long at most, the next change of the masters
 				    * waits for the comparison after the last one */
-	uint64_t doubts_until_ns;  /* slow clock; not 0: the comparison waits only for doubts */
+	uint64_t compared_ns;      /* slow clock; not 0: since then all slots are compared */
 	uint64_t compare_after_ns; /* slow clock; not before: the last pass left something out */
 	uint64_t due_ns;           /* slow clock; UINT64_MAX: nothing to do */
 	uint64_t job_seq;
