@@ -64,12 +64,33 @@ static void queue_owner_that_does_not_vote_wakes_its_waiter(void **state)
 	}
 }
 
+/* The later waiter is at that master itself. */
+static void queue_owner_that_does_not_vote_keeps_one_queue(void **state)
+{
+	(void)state;
+	for (char key[] = "a"; key[0] <= 'l'; key[0]++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_lock_ok(f, 1, key, "holder", TTL_MS);
+		fixture_crash(f, 3);
+		fixture_restart(f, 3);
+		uint64_t first = fixture_lock_wait(f, 2, key, "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 300);
+		(void)fixture_lock_wait(f, 3, key, "second", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 300);
+		assert_int_equal(fixture_outcome(f, fixture_release(f, 1, key, "holder")), OUT_OK);
+		fixture_run_ms(f, AT_ONCE_MS);
+		assert_true(fixture_is_ok(f, first));
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(held_key_is_called_held_while_a_master_recovers),
 		cmocka_unit_test(waiter_at_a_master_that_repairs_keeps_its_place),
 		cmocka_unit_test(queue_owner_that_does_not_vote_wakes_its_waiter),
+		cmocka_unit_test(queue_owner_that_does_not_vote_keeps_one_queue),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,11 +115,15 @@ static void doubt_of_two_instances_is_ruled_out(void **state)
 	assert_free_after_the_next_restart(f);
 }
 
+static bool is_active(const struct fixture *f, unsigned id)
+{
+	return fixture_stats(f, id).slots_voting == 1 && !fixture_stats(f, id).healing;
+}
+
 /* As an operator does it: the next master goes when the last one is active. */
 static void roll_on(struct fixture *f)
 {
-	for (unsigned ms = 0; fixture_stats(f, 3).slots_voting == 0 || fixture_stats(f, 3).healing;
-		ms++) {
+	for (unsigned ms = 0; !is_active(f, 3); ms++) {
 		assert_true(ms < LEASE_MS / 4);
 		fixture_run_ms(f, 1);
 	}
@@ -160,6 +164,44 @@ static void lock_taken_during_a_repair_outlives_the_next_restart(void **state)
 	assert_held_after_the_next_restart(f);
 }
 
+/* Danger: each repair refuses the next lock, so that another one begins, until the master's
+ * patience is over and it is active without the last lock. */
+static void key_that_changes_hands_outlives_the_next_restart(void **state)
+{
+	(void)state;
+	for (unsigned hold_ms = 650; hold_ms <= 950; hold_ms += 100) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_delay_reply(f, 2, 3, MSG_SYNC);
+		restart(f, 3);
+		fixture_lock_ok(f, 1, "k", "held", LEASE_MS);
+		fixture_let_go(f);
+		for (unsigned ms = 1; !is_active(f, 3) && ms < LEASE_MS; ms++) {
+			fixture_run_ms(f, 1);
+			if (ms % hold_ms != 0)
+				continue;
+			release_ok(f, "held");
+			fixture_lock_ok(f, 1, "k", "held", LEASE_MS);
+		}
+		assert_held_after_the_next_restart(f);
+	}
+}
+
+/* Master 3 compares with one of the others, and the TRYLOCK to that one is late. */
+static void comparison_keeps_no_vote_from_a_young_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 2, 1, MSG_TRYLOCK);
+	fixture_delay(f, 2, 1, MSG_CONFIRM);
+	fixture_lock_ok(f, 2, "k", "held", LEASE_MS);
+	fixture_run_ms(f, 1);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, ASKED_MS);
+	fixture_let_go(f);
+	fixture_assert_copy(f, 1, "k", "held");
+	fixture_free(f);
+}
+
 /* Master 3 has refused it just before its first vote. The CONFIRM comes after the comparison. */
 static void lock_under_way_outlives_the_next_restart(void **state)
 {
@@ -192,6 +234,21 @@ static void copy_of_a_released_lock_is_gone_before_the_master_is_active(void **s
 	roll_on(f);
 	fixture_lock_ok(f, 1, "k", "last", LEASE_MS);
 	fixture_free(f);
+}
+
+/* The PREPARE of the release has come to master 3 before the lock. It refuses the guard when the
+ * client has its answer already. Then the coordinator restarts. */
+static void late_refusal_of_a_guard_is_answered_at_once(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 1, 3, 0);
+	fixture_lock_ok(f, 1, "k", "first", LEASE_MS);
+	fixture_delay(f, 2, 3, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, 2, "k", "first");
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_let_go(f);
+	assert_free_after_the_next_restart(f);
 }
 
 /* Master 3 doubts because of "first", and of "second", whose lease is @ttl_ms. */
@@ -276,8 +333,11 @@ int main(void)
 		cmocka_unit_test(doubt_of_two_instances_is_ruled_out),
 		cmocka_unit_test(lock_that_ends_a_doubt_outlives_the_next_restart),
 		cmocka_unit_test(lock_taken_during_a_repair_outlives_the_next_restart),
+		cmocka_unit_test(key_that_changes_hands_outlives_the_next_restart),
+		cmocka_unit_test(comparison_keeps_no_vote_from_a_young_lock),
 		cmocka_unit_test(lock_under_way_outlives_the_next_restart),
 		cmocka_unit_test(copy_of_a_released_lock_is_gone_before_the_master_is_active),
+		cmocka_unit_test(late_refusal_of_a_guard_is_answered_at_once),
 		cmocka_unit_test(repaired_lock_ends_with_its_own_lease),
 		cmocka_unit_test(doubt_is_verified_again_before_the_master_is_active),
 		cmocka_unit_test(doubt_of_two_instances_stays_while_one_is_held),

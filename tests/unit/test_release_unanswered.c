@@ -116,7 +116,7 @@ static void test_release_is_repeated_until_a_comparison_would_be(void **state)
 }
 
 /* A master that has promised a ballot to a rival refuses the RELEASE. It may say so when the others
- * have decided already. */
+ * have decided already, and miss what it is told at once. */
 static void test_release_is_repeated_to_a_master_that_refused_it(void **state)
 {
 	(void)state;
@@ -128,6 +128,9 @@ static void test_release_is_repeated_to_a_master_that_refused_it(void **state)
 		(struct msg){.type = MSG_PREPARE,
 			.key = bytes_str("a"),
 			.b = {BALLOT_MAX / 2, 0x1003, 0}});
+	f->n_rules = 0;
+	fixture_lose(f, 1, 2, MSG_RELEASE);
+	fixture_let_go_of(f, MSG_RELEASE);
 	fixture_let_go(f);
 	assert_int_equal(fixture_stats(f, 2).leases, 1);
 	fixture_run_ms(f, 1100);

@@ -167,8 +167,10 @@ void release_repeat(struct engine *e, struct op *op)
 /* Who has refused it, or does not vote yet, is told again. */
 void release_heard(struct engine *e, struct op *op)
 {
-	if (op->told != 0)
+	if (op->told != 0) {
 		newcomers_note(e, op);
+		release_leftovers(e, op); /* this node may stop before the first repetition */
+	}
 	uint16_t left = unacknowledged(e, op, op->asked);
 	if (left == 0) {
 		op_free(e, op);

@@ -59,7 +59,7 @@ static bool on_blocked(
 		/* A shadow does not know which version a guarded release is of. */
 		bool blind = (l->flags & LEASE_IN_DOUBT) && m->b.n != 0;
 		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->uid))
-			l->flags |= LEASE_SEALED;
+			(void)repair_stop(e, hash, ref);
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;

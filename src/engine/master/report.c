@@ -7,9 +7,8 @@
 bool lease_describe(const struct engine *e, const struct lease *l, struct sync_entry *ret)
 {
 	/* What this master was told of a slot that it is learning is nobody's report. */
-	if (e->now.slow_ns >= l->end_ns || (l->flags & LEASE_REPORTED) ||
-		(l->flags & (LEASE_IN_REPAIR | LEASE_IN_DOUBT)) == LEASE_IN_REPAIR ||
-		(l->flags & (LEASE_IN_REPAIR | LEASE_SEALED)) == LEASE_SEALED)
+	if (e->now.slow_ns >= l->end_ns || (l->flags & (LEASE_REPORTED | LEASE_SEALED)) ||
+		(l->flags & (LEASE_IN_REPAIR | LEASE_IN_DOUBT)) == LEASE_IN_REPAIR)
 		return false;
 	*ret = (struct sync_entry){
 		.key = lease_key(l),

@@ -23,7 +23,10 @@ unsigned queue_owner(const struct engine *e, const struct op *op)
 
 unsigned ticket_owner(const struct engine *e, const struct op *op)
 {
-	uint16_t linked = masters_reachable(e, op->slot);
+	uint16_t linked = e->masters.links_up;
+	/* The other nodes count this master whether it votes or not. */
+	if (e->masters.self_index != NO_MASTER)
+		linked |= (uint16_t)(1u << e->masters.self_index);
 	uint16_t speak = linked & (uint16_t)~masters_silent(e);
 	return first_of(e, op, speak != 0 ? speak : linked);
 }

@@ -51,12 +51,14 @@ static void ask_fellows(struct engine *e, uint32_t ref)
 	if (p == NULL)
 		return;
 	uint64_t hash = hash_bytes(lease_key(l));
+	/* A seal would keep late votes from a young lock. If it is over, its end has sealed it. */
+	bool young = lease_is_live(l) && lease_held_ns(l, &e->now) < e->attempt_ns;
 	struct msg m = {
 		.type = MSG_READ,
 		.flags = MSG_PROBE,
 		.slot = slot_of(e, hash),
 		.key = lease_key(l),
-		.n = l->token,
+		.n = young ? 0 : l->token,
 		.req = PROBE_REQ | (uint64_t)p->round << 16 | (uint64_t)(p - e->recovery.probes),
 	};
 	send_masters(e, (uint16_t)(e->masters.links_up & ~p->good), &m);

@@ -319,9 +319,7 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 {
 	uint32_t ref = entry_in_repair(e, h);
 	uint16_t flags = lease_at(e, ref)->flags;
-	if (flags & LEASE_SEALED)
-		ref = 0;
-	else if (lease_at(e, ref)->reports == 0)
+	if (lease_at(e, ref)->reports == 0)
 		ref = lease_replace(e, h->hash, ref, s, flags & LEASE_NOT_LIVE);
 	else
 		ref = lease_add_report(e, h->hash, ref, s);

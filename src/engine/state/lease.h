@@ -17,8 +17,8 @@ enum lease_flag {
 	LEASE_IN_DOUBT = 1 << 7,  /* a client may hold the key: the master refuses it */
 	LEASE_IN_REPAIR = 1 << 8, /* the master does not vote on the key while it asks what others
 				   * hold; only its struct repair ends that */
-	LEASE_SEALED = 1 << 9,    /* released while the master recovers the key or its slot: reports
-				   * from    before do not bring the lock back */
+	LEASE_SEALED = 1 << 9,    /* released while the master learns its slot: reports from before
+				   * do not bring the lock back */
 	LEASE_LEARNED = 1 << 10,  /* another node sent this value. The copy never counts towards a
 				   * quorum (protocol.md 2.6) */
 	LEASE_COPY = 1 << 11,     /* a replica's copy, from a master's log */
