@@ -168,6 +168,32 @@ static void test_observers_are_limited(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 has missed an extension, and its copy is over while it learns after a change. Danger: a
+ * report makes it last again, and only those who read see that. */
+static void test_observe_sees_a_lease_that_a_report_lengthens(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 4, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_lock_ok(f, 1, "k", "a", 100);
+	fixture_lose(f, 1, 3, MSG_EXTEND);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "k", "a", 30000)), OUT_OK);
+	fixture_delay_reply(f, 1, 3, MSG_SYNC);
+	fixture_lose_reply(f, 0, 3, MSG_SYNC);
+	m = fixture_next(&m, 0, 4);
+	fixture_config_all(f, &m);
+	fixture_run_ms(f, 200);
+	uint64_t tag = observe(f, 3, "k");
+	assert_string_equal(told(f, tag), "R");
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_run_ms(f, 20);
+	fixture_let_go_of(f, MSG_SYNC);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
+	fixture_assert_copy(f, 3, "k", "a");
+	assert_string_equal(told(f, tag), "R Ga");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -177,6 +203,7 @@ int main(void)
 		cmocka_unit_test(test_observe_ends_with_its_client),
 		cmocka_unit_test(test_observe_tells_when_it_cannot_tell),
 		cmocka_unit_test(test_observers_are_limited),
+		cmocka_unit_test(test_observe_sees_a_lease_that_a_report_lengthens),
 	};
 	return cmocka_run_group_tests_name("engine_observe", tests, NULL, NULL);
 }

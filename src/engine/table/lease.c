@@ -546,8 +546,10 @@ static void outlast(struct engine *e, uint32_t ref, uint64_t remaining_ns)
 		return;
 	bool over = e->now.slow_ns >= l->end_ns;
 	l->end_ns = end_ns;
-	if (over) /* lease_due() has put it off */
-		lease_rearm(e, ref);
+	if (over) {
+		lease_rearm(e, ref); /* lease_due() has put it off */
+		key_changed(e, lease_key(l));
+	}
 	if (lease_is_visible(l))
 		log_visible_change(e, l);
 }
