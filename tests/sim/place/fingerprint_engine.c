@@ -93,16 +93,20 @@ static void print_recovery(struct print *p, const struct engine *e)
 	PRINT_FIELDS(p, &e->recovery, slot_state, due_ns);
 	for (unsigned i = 0; i < SLOT_JOBS; i++)
 		print_job(p, e, &e->recovery.jobs[i]);
+	/* A probe or repair that is free goes on counting its rounds when it is used again. */
+	print_word(p, e->recovery.probe_free);
+	for (const struct probe *q = e->recovery.probes; q < e->recovery.probes + PROBES_MAX; q++)
+		print_word(p, (uint64_t)q->round << 32 | (q->lease == 0 ? q->next_free : 0));
 	const struct repair *repairs = (const void *)e->repairs.pool;
-	PRINT_FIELDS(p, &e->repairs, used, of_pass);
+	PRINT_FIELDS(p, &e->repairs, free, of_pass);
 	if (e->repairs.used != 0)
 		print_wheel(p, &e->repairs.wheel);
 	for (uint32_t i = 0; i < e->repairs.touched; i++) {
+		PRINT_FIELDS(p, &repairs[i], round, next_free);
 		if (repairs[i].state == REPAIR_FREE)
 			continue;
 		print_word(p, i);
 		PRINT_FIELDS(p, &repairs[i], wheel, uid);
-		PRINT(p, repairs[i].round);
 		PRINT_FIELDS(p, &repairs[i], key_bytes, rival);
 	}
 }
