@@ -307,6 +307,12 @@ void fixture_resync(struct fixture *f, unsigned id)
 	come_back(f, id);
 }
 
+bool fixture_is_active(const struct fixture *f, unsigned id)
+{
+	struct engine_stats s = fixture_stats(f, id);
+	return s.slots_voting == s.slots && !s.healing;
+}
+
 void fixture_reboot(struct fixture *f, unsigned id)
 {
 	fixture_crash(f, id);

@@ -94,7 +94,9 @@ void fixture_restart(struct fixture *f, unsigned id);
 void fixture_activate(struct fixture *f, unsigned id, uint64_t floor_n);
 /* Crash and restart, wait T_wait, and ask the others (NODE_RESYNC). */
 void fixture_resync(struct fixture *f, unsigned id);
-/* The same, and its clocks begin anew. */
+/* All its slots vote, and it has made up for what it missed: the next master may restart. */
+bool fixture_is_active(const struct fixture *f, unsigned id);
+/* As fixture_resync(), and its clocks begin anew. */
 void fixture_reboot(struct fixture *f, unsigned id);
 /* This node acts by another configuration from now on, and talks to those that do so too. */
 void fixture_config(struct fixture *f, unsigned id, const struct engine_members *m);

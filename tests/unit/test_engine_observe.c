@@ -139,6 +139,7 @@ static void test_observe_tells_when_it_cannot_tell(void **state)
 	fixture_run_ms(f, 2000);
 	const char *present = strrchr(told(f, held), ' ');
 	assert_string_equal(present == NULL ? told(f, held) : present + 1, "Ga");
+	assert_string_equal(told(f, other), "L R");
 	held = observe(f, 3, "k");
 	other = observe(f, 3, "other");
 	fixture_status(f, 3, NODE_QUARANTINE);

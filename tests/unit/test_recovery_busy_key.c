@@ -115,15 +115,10 @@ static void doubt_of_two_instances_is_ruled_out(void **state)
 	assert_free_after_the_next_restart(f);
 }
 
-static bool is_active(const struct fixture *f, unsigned id)
-{
-	return fixture_stats(f, id).slots_voting == 1 && !fixture_stats(f, id).healing;
-}
-
 /* As an operator does it: the next master goes when the last one is active. */
 static void roll_on(struct fixture *f)
 {
-	for (unsigned ms = 0; !is_active(f, 3); ms++) {
+	for (unsigned ms = 0; !fixture_is_active(f, 3); ms++) {
 		assert_true(ms < LEASE_MS / 4);
 		fixture_run_ms(f, 1);
 	}
@@ -175,7 +170,7 @@ static void key_that_changes_hands_outlives_the_next_restart(void **state)
 		restart(f, 3);
 		fixture_lock_ok(f, 1, "k", "held", LEASE_MS);
 		fixture_let_go(f);
-		for (unsigned ms = 1; !is_active(f, 3) && ms < LEASE_MS; ms++) {
+		for (unsigned ms = 1; !fixture_is_active(f, 3) && ms < LEASE_MS; ms++) {
 			fixture_run_ms(f, 1);
 			if (ms % hold_ms != 0)
 				continue;
