@@ -340,7 +340,8 @@ void config_print(const struct config *c, FILE *out)
 		if (o->flags_only)
 			continue;
 		config_show(o, c, value, sizeof value);
-		bool unset = value[0] == '\0' || (o->min > 0 && strcmp(value, "0") == 0);
+		bool zero_is_none = o->min > 0 && o->set != option_text;
+		bool unset = value[0] == '\0' || (zero_is_none && strcmp(value, "0") == 0);
 		const char *quote = strpbrk(value, " \t#\"'") == NULL ? ""
 				    : strchr(value, '"') == NULL      ? "\""
 								      : "'";
