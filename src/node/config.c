@@ -342,9 +342,9 @@ void config_print(const struct config *c, FILE *out)
 		config_show(o, c, value, sizeof value);
 		bool zero_is_none = o->min > 0 && o->set != option_text;
 		bool unset = value[0] == '\0' || (zero_is_none && strcmp(value, "0") == 0);
-		const char *quote = strpbrk(value, " \t#\"'") == NULL ? ""
-				    : strchr(value, '"') == NULL      ? "\""
-								      : "'";
+		bool like_separator = value[0] == '=' || strcmp(value, ":") == 0;
+		bool plain = !like_separator && strpbrk(value, " \t#\"'") == NULL;
+		const char *quote = plain ? "" : strchr(value, '"') == NULL ? "\"" : "'";
 		int n = unset ? fprintf(out, "# %s", o->name)
 			      : fprintf(out, "%s %s%s%s", o->name, quote, value, quote);
 		(void)fprintf(out, "%*s# ", n < PRINT_COLUMN ? PRINT_COLUMN - n : 1, "");
