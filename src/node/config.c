@@ -340,7 +340,8 @@ void config_print(const struct config *c, FILE *out)
 		if (o->flags_only)
 			continue;
 		config_show(o, c, value, sizeof value);
-		bool zero_is_none = o->min > 0 && o->set != option_text;
+		bool number = o->set == option_u32 || o->set == option_ms || o->set == option_bytes;
+		bool zero_is_none = number && o->min > 0;
 		bool unset = value[0] == '\0' || (zero_is_none && strcmp(value, "0") == 0);
 		bool like_separator = value[0] == '=' || strcmp(value, ":") == 0;
 		bool plain = !like_separator && strpbrk(value, " \t#\"'") == NULL;

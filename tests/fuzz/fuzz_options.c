@@ -41,6 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(again.n_masters == cfg.n_masters && again.max_lease_ms == cfg.max_lease_ms);
 	CHECK(strcmp(again.state_dir, cfg.state_dir) == 0);
 	CHECK(strcmp(again.listen, cfg.listen) == 0);
+	CHECK(strcmp(again.tls_cert, cfg.tls_cert) == 0);
 	CHECK(again.output_limit_bytes == cfg.output_limit_bytes);
 	return 0;
 }
