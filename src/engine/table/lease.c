@@ -218,6 +218,8 @@ static void verify_doubt(struct engine *e, uint32_t ref, struct ballot uid)
 void lease_put_in_doubt(struct engine *e, uint32_t ref, struct ballot uid, uint64_t until_ns)
 {
 	struct lease *l = lease_at(e, ref);
+	CHECK_SLOW(slot_is_learnt(e, slot_of(e, hash_bytes(lease_key(l)))) ||
+		   (l->flags & LEASE_NOT_LIVE) == (LEASE_IN_DOUBT | LEASE_IN_REPAIR));
 	bool promise = (l->flags & LEASE_UNCONFIRMED) && ballot_eq(uid, lease_uid(l));
 	promise_drop_answers(e, l);
 	learn_forget_reports(e, l);
