@@ -2,24 +2,17 @@
  * restart, when this node has become a master, and when the masters have changed. This master then
  * learns what the others hold (learn.c), makes its ceiling durable above it, and votes.
  *
- * The same walk compares what a master that votes holds with what others hold, after it may have
- * missed something, and empties the slots of a node that is no master any more. */
+ * The same walk takes a comparison (compare.c) through the slots, and empties those of a node that
+ * is no master any more. */
 #include <string.h>
 
 #include "engine/recovery/recovery.h"
 
-/* A question names its number, the job and the master asked, from the top of `req` down. */
-#define REQ_JOB_SHIFT 8
-#define REQ_SEQ_SHIFT 16
-
 enum {
-	AGAIN_PARTS = 4, /* a master that cannot report yet is asked again after T_att over this, */
-	KEEPS_PARTS = 64, /* or over this where a slot has stopped for a change of the masters */
-	LOST_PARTS = 8,  /* there, a question without an answer is repeated after T_att over this */
-	PATIENCE = 4,    /* times T_att for a master that is slow, where a lock hangs on it */
-	LINKS_PARTS = 8, /* links come up within T_att over this */
-	REST_PARTS = 16, /* a comparison looks again after T_att over this */
-	MENDING = 2,     /* times T_att: the next change waits for repairs that long */
+	KEEPS_PARTS = 64, /* AGAIN_PARTS where a slot has stopped for a change of the masters */
+	PATIENCE = 4,     /* times T_att for a master that is slow, where a lock hangs on it */
+	LINKS_PARTS = 8,  /* links come up within T_att over this */
+	MENDING = 2,      /* times T_att: the next change waits for repairs that long */
 };
 
 void recovery_init(struct engine *e)
@@ -131,55 +124,6 @@ static bool has_learnt(const struct engine *e, const struct slot_job *j)
 	       (missing(e, j) == 0 || late);
 }
 
-/* A comparison needs one report more than there are masters that may lack a lock. */
-static unsigned compare_needs(const struct engine *e)
-{
-	return e->cfg.n_masters - e->masters.blocking;
-}
-
-static void ask(struct engine *e, struct slot_job *j, unsigned master)
-{
-	struct pull *p = &j->pulls[master];
-	unsigned place = (unsigned)(j - e->recovery.jobs);
-	/* A question that is repeated keeps its number: a late answer to the first is as good. */
-	if (p->req == 0) {
-		p->req = ++e->recovery.job_seq << REQ_SEQ_SHIFT | (uint64_t)place << REQ_JOB_SHIFT |
-			 master;
-		p->asked_ns = e->now.slow_ns;
-	}
-	p->due_ns = e->now.slow_ns + e->attempt_ns / (j->keeps ? LOST_PARTS : 2);
-	struct msg m = {
-		.type = MSG_SYNC,
-		.flags = j->keeps ? MSG_MERGE : 0,
-		.slot = j->slot,
-		.req = p->req,
-		.cursor = p->cursor,
-		.key = bytes_of(p->key, p->key_bytes),
-	};
-	send_node(e, peer_at(e, master), &m);
-}
-
-/* A comparison asks no more masters at a time than it needs. They take turns over the slots, and
- * one that could not report comes last. */
-static void ask_to_compare(struct engine *e, struct slot_job *j)
-{
-	unsigned n = e->cfg.n_masters, wanted = compare_needs(e) - count_bits(j->finished);
-	CHECK(n > 0);
-	for (unsigned k = 0; k < 2 * n && wanted > 0 && effects_room(e); k++) {
-		unsigned i = (j->slot + k) % n;
-		struct pull *p = &j->pulls[i];
-		if (!(e->masters.links_up & (1u << i)) || (j->finished & (1u << i)) ||
-			p->silent != (k >= n))
-			continue;
-		wanted--;
-		if (e->now.slow_ns >= p->due_ns && repairs_have_room(e))
-			ask(e, j, i);
-		recovery_look_at(e, p->due_ns > e->now.slow_ns
-					    ? p->due_ns
-					    : e->now.slow_ns + e->attempt_ns / REST_PARTS);
-	}
-}
-
 static void settle(struct engine *e, struct slot_job *j)
 {
 	bool patient = !is_late(e, j, PATIENCE);
@@ -191,7 +135,7 @@ static void settle(struct engine *e, struct slot_job *j)
 static void ask_on(struct engine *e, struct slot_job *j)
 {
 	if (j->kind == JOB_COMPARE) {
-		ask_to_compare(e, j);
+		compare_ask(e, j);
 		return;
 	}
 	if (e->now.slow_ns >= j->rest_until_ns && has_learnt(e, j)) {
@@ -203,7 +147,7 @@ static void ask_on(struct engine *e, struct slot_job *j)
 		if (!(mask & (1u << i)))
 			continue;
 		if (e->now.slow_ns >= j->pulls[i].due_ns && effects_room(e))
-			ask(e, j, i);
+			slot_job_ask(e, j, i);
 		recovery_look_at(e, j->pulls[i].due_ns);
 	}
 	if (j->keeps)
@@ -211,19 +155,6 @@ static void ask_on(struct engine *e, struct slot_job *j)
 }
 
 /* ---- taking reports in ---- */
-
-/* An entry of a report on a slot that votes here. */
-static void compare(struct engine *e, uint64_t hash, const struct sync_entry *s)
-{
-	uint32_t ref = lease_find(e, hash, s->key);
-	struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
-	if (l == NULL || !lease_is_live(l) || !ballot_eq(lease_uid(l), s->uid)) {
-		repair_found(e, hash, s);
-		return;
-	}
-	l->reports++;
-	repair_end(e, l, s);
-}
 
 /* All entries of a report. False: no room, or one is malformed. */
 static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, const struct msg *m)
@@ -239,7 +170,7 @@ static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, c
 		if (entry.maxn > j->cover_n)
 			j->cover_n = entry.maxn;
 		if (j->kind == JOB_COMPARE)
-			compare(e, hash, &entry);
+			compare_entry(e, hash, &entry);
 		else if (!learn_entry(e, hash, &entry))
 			return false;
 	}
@@ -315,23 +246,6 @@ void recovery_answer(struct engine *e, unsigned from_index, const struct msg *m)
 
 /* ---- settling ---- */
 
-/* A lock that too few of the masters asked have reported: the others may have let it go while this
- * master, and some that were cut off together with it, did not hear of that. Such copies block the
- * key as soon as there is a blocking set of them, or other masters are away. */
-static void settle_compared(struct engine *e, const struct slot_job *j, uint32_t ref)
-{
-	struct lease *l = lease_at(e, ref);
-	if (!lease_is_live(l))
-		return;
-	bool old = l->since_ns < (int64_t)j->begun_ns;
-	bool few = l->reports + 1U < e->masters.blocking;
-	if (old && few && !(l->flags & LEASE_UNCONFIRMED)) {
-		lease_verify(e, ref);
-		promise_due(e, ref); /* at once: the next restart would spread the copy */
-	}
-	l->reports = 0;
-}
-
 static void end_if_over(struct engine *e, struct gathered g)
 {
 	const struct lease *l = lease_at(e, g.ref);
@@ -359,7 +273,7 @@ static bool work_off(struct engine *e, struct slot_job *j)
 		else if (j->state == JOB_ENDING)
 			end_if_over(e, v[i]);
 		else if (j->kind == JOB_COMPARE)
-			settle_compared(e, j, v[i].ref);
+			compare_settle(e, j, v[i].ref);
 		else
 			learn_settle(e, j, v[i].hash, v[i].ref);
 	}
@@ -518,43 +432,6 @@ static void work_on(struct engine *e, struct slot_job *j)
 	}
 }
 
-/* An operator restarts the next master when this one is through. Once that one is away, too few may
- * be left to rule a copy or a doubt out, or to repair a lock that this master has refused. The
- * first wait is for answers and CONFIRMs under way. The longer one is enough to verify a doubt
- * three times, and for three repairs in a row. */
-static bool waits_for_keys(struct engine *e)
-{
-	if (e->recovery.compared_ns == 0)
-		e->recovery.compared_ns = e->now.slow_ns;
-	bool open = e->table.n_in_doubt > 0 || e->repairs.used > 0;
-	uint64_t wait_ns = e->attempt_ns / AGAIN_PARTS + (open ? 2 * e->promise_ns : 0);
-	if (e->recovery.compare_wanted || e->now.slow_ns >= e->recovery.compared_ns + wait_ns)
-		return false;
-	recovery_look_at(e, e->now.slow_ns + e->attempt_ns / REST_PARTS);
-	return true;
-}
-
-static void check_compared(struct engine *e)
-{
-	bool busy = e->recovery.next_compare < e->cfg.slots;
-	for (unsigned i = 0; i < SLOT_JOBS && !busy; i++)
-		busy = e->recovery.jobs[i].state != JOB_NONE &&
-		       e->recovery.jobs[i].kind == JOB_COMPARE;
-	if (busy || e->repairs.of_pass > 0) {
-		e->recovery.compared_ns = 0;
-		return;
-	}
-	if (waits_for_keys(e))
-		return;
-	e->recovery.compared_ns = 0;
-	e->recovery.comparing = false;
-	e->recovery.in_background = e->recovery.in_background && e->recovery.compare_wanted;
-	if (e->recovery.compare_wanted) /* again: something was missed since it began */
-		recovery_look_at(e, e->now.slow_ns);
-	else
-		e->recovery.mending_until_ns = 0;
-}
-
 void recovery_tick(struct engine *e)
 {
 	if (e->now.slow_ns < e->recovery.due_ns)
@@ -570,7 +447,7 @@ void recovery_tick(struct engine *e)
 		work_on(e, &e->recovery.jobs[i]);
 	}
 	if (e->recovery.comparing)
-		check_compared(e);
+		compare_finish(e);
 }
 
 /* ---- what begins and ends it ---- */
@@ -608,14 +485,6 @@ void recovery_give_up(struct engine *e, uint64_t floor_n)
 		recovery_look_at(e, e->now.slow_ns);
 	}
 	remember_nothing_of_silent(e);
-}
-
-void recovery_compare(struct engine *e)
-{
-	if (e->masters.self_index == NO_MASTER || e->cfg.n_masters == 1)
-		return;
-	e->recovery.compare_wanted = true;
-	recovery_look_at(e, e->now.slow_ns);
 }
 
 void recovery_stop(struct engine *e)

@@ -3,6 +3,14 @@
 
 #include "engine/replica/replica.h"
 
+enum {
+	AGAIN_PARTS = 4, /* a master that cannot report yet is asked again after T_att over this */
+	REST_PARTS = 16, /* a job that waits looks again after T_att over this */
+};
+
+/* A question names its number, the job and the master asked, from the top of `req` down. */
+enum { REQ_JOB_SHIFT = 8, REQ_SEQ_SHIFT = 16 };
+
 /* ---- recovery.c: whole slots ---- */
 void recovery_init(struct engine *e);
 /* Learn every slot that does not vote: the master has restarted and T_wait is over. */
@@ -17,8 +25,6 @@ void recovery_retire(struct engine *e);
 void recovery_config(struct engine *e, bool voted, bool changed);
 /* All masters vote by the new configuration: this node may forget what it kept for them. */
 void recovery_settled(struct engine *e);
-/* This master may have missed something: compare its locks with those of others. */
-void recovery_compare(struct engine *e);
 void recovery_answer(struct engine *e, unsigned from_index, const struct msg *m);
 void recovery_link(struct engine *e, unsigned index, bool up);
 void recovery_ceiling(struct engine *e);
@@ -31,7 +37,18 @@ static inline unsigned own_report(const struct engine *e, const struct slot_job 
 	return j->keeps && e->cfg.joined != e->cfg.self;
 }
 
-/* ---- recovery_queue.c: which slot is next ---- */
+/* ---- compare.c: slots that vote ---- */
+/* This master may have missed something: compare its locks with those of others. */
+void recovery_compare(struct engine *e);
+unsigned compare_needs(const struct engine *e);
+void compare_ask(struct engine *e, struct slot_job *j);
+/* Take in an entry of a report. */
+void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s);
+void compare_settle(struct engine *e, const struct slot_job *j, uint32_t ref);
+/* End the comparison if all its slots and keys are through. */
+void compare_finish(struct engine *e);
+
+/* ---- recovery_queue.c: jobs on slots ---- */
 /* There is work at that time, or before it. */
 void recovery_look_at(struct engine *e, uint64_t at_slow_ns);
 /* A client waits for this slot: learn it before the others. */
@@ -47,6 +64,8 @@ bool slots_all_vote(const struct engine *e);
 /* The master decides on the slot's entries, and votes soon. */
 bool slot_is_settled(const struct engine *e, uint16_t slot);
 void slot_job_begin(struct engine *e, struct slot_job *j, enum job_kind kind, uint16_t slot);
+/* Send SYNC for the next page of the report of @master. */
+void slot_job_ask(struct engine *e, struct slot_job *j, unsigned master);
 /* Give the free job @j the next slot. False: there is none. */
 bool slot_job_take(struct engine *e, struct slot_job *j);
 bool slot_jobs_have_place(const struct engine *e);

@@ -1,7 +1,11 @@
-/* Which slot is learnt, emptied or compared next, and how many at a time (protocol.md 2.8). */
+/* Jobs on slots (protocol.md 2.8): which slot is learnt, emptied or compared next, how many at a
+ * time, and how a job asks a master. */
 #include "engine/recovery/recovery.h"
 
-enum { STOPPED_JOBS = 2 /* slots learnt at a time after a change of the masters */ };
+enum {
+	STOPPED_JOBS = 2, /* slots learnt at a time after a change of the masters */
+	LOST_PARTS = 8, /* there, a question without an answer is repeated after T_att over this */
+};
 
 bool slot_is_mine(const struct engine *e, unsigned slot)
 {
@@ -110,6 +114,28 @@ void slot_job_begin(struct engine *e, struct slot_job *j, enum job_kind kind, ui
 		j->state = JOB_ASKING;
 	else if (e->recovery.slot_state[slot] == SLOT_SILENT && kind == JOB_LEARN)
 		e->recovery.slot_state[slot] = SLOT_LEARNS;
+}
+
+void slot_job_ask(struct engine *e, struct slot_job *j, unsigned master)
+{
+	struct pull *p = &j->pulls[master];
+	unsigned place = (unsigned)(j - e->recovery.jobs);
+	/* A question that is repeated keeps its number: a late answer to the first is as good. */
+	if (p->req == 0) {
+		p->req = ++e->recovery.job_seq << REQ_SEQ_SHIFT | (uint64_t)place << REQ_JOB_SHIFT |
+			 master;
+		p->asked_ns = e->now.slow_ns;
+	}
+	p->due_ns = e->now.slow_ns + e->attempt_ns / (j->keeps ? LOST_PARTS : 2);
+	struct msg m = {
+		.type = MSG_SYNC,
+		.flags = j->keeps ? MSG_MERGE : 0,
+		.slot = j->slot,
+		.req = p->req,
+		.cursor = p->cursor,
+		.key = bytes_of(p->key, p->key_bytes),
+	};
+	send_node(e, peer_at(e, master), &m);
 }
 
 static bool take_learn(struct engine *e, struct slot_job *j)

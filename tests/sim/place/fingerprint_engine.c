@@ -1,7 +1,7 @@
 /* The part of a fingerprint that one engine makes. */
 #include "fingerprint.h"
 
-enum { QUESTION_SHIFT = 16 /* as in recovery.c */ };
+enum { QUESTION_SHIFT = 16 /* as in recovery.h */ };
 
 uint64_t print_question(const struct engine *asker, uint64_t req)
 {
