@@ -77,6 +77,7 @@ unit_tests = [
     ['lock_beside_recovery', files('test_lock_beside_recovery.c'), [fixture, engine_dep]],
     ['waiter_order', files('test_waiter_order.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],
+    ['report_bounds', files('test_report_bounds.c'), [fixture, engine_dep]],
     ['recovery_rolling', files('test_recovery_rolling.c'), [fixture, engine_dep]],
     ['recovery_busy_key', files('test_recovery_busy_key.c'), [fixture, engine_dep]],
     ['engine_turns', files('test_engine_turns.c'), [fixture, engine_dep]],

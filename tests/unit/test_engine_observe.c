@@ -170,7 +170,7 @@ static void test_observers_are_limited(void **state)
 }
 
 /* Master 3 has missed an extension, and its copy is over while it learns after a change. Danger: a
- * report makes it last again, and only those who read see that. */
+ * report makes it last again, and only those who read see that: no observer, no WAITFOR. */
 static void test_observe_sees_a_lease_that_a_report_lengthens(void **state)
 {
 	(void)state;
@@ -186,12 +186,16 @@ static void test_observe_sees_a_lease_that_a_report_lengthens(void **state)
 	fixture_run_ms(f, 200);
 	uint64_t tag = observe(f, 3, "k");
 	assert_string_equal(told(f, tag), "R");
+	uint64_t waits = fixture_op(f, 3,
+		(struct op_request){.kind = OP_WAITFOR, .key = bytes_str("k"), .wait_ms = 30000});
+	assert_null(fixture_result(f, waits));
 	fixture_let_go_of(f, MSG_SYNC);
 	fixture_run_ms(f, 20);
 	fixture_let_go_of(f, MSG_SYNC);
 	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
 	fixture_assert_copy(f, 3, "k", "a");
 	assert_string_equal(told(f, tag), "R Ga");
+	assert_true(fixture_is_ok(f, waits));
 	fixture_free(f);
 }
 

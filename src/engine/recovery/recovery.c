@@ -162,7 +162,7 @@ static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, c
 	struct bytes rest = m->value;
 	struct sync_entry entry = {0};
 	while (rest.len > 0) {
-		if (sync_entry_decode(&rest, &entry) != 0)
+		if (!report_next(e, &rest, &entry))
 			return false;
 		uint64_t hash = hash_bytes(entry.key);
 		if (slot_of(e, hash) != j->slot || (entry.flags & SYNC_GONE))

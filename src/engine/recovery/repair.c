@@ -377,7 +377,7 @@ void repair_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	h->answered |= bit;
 	struct sync_entry s;
 	struct bytes rest = m->value;
-	bool holds = m->verdict == VERDICT_SYNC && sync_entry_decode(&rest, &s) == 0 &&
+	bool holds = m->verdict == VERDICT_SYNC && report_next(e, &rest, &s) &&
 		     bytes_eq(s.key, repair_key(e, h)) && tells_of(&s, h);
 	if (holds && h->state == REPAIR_CHECK)
 		checked(e, h, &s);

@@ -228,7 +228,7 @@ static enum taken take_entries(
 	bool log = m->req_type == MSG_FOLLOW;
 	*ret_last = (struct sync_entry){0};
 	for (unsigned n = 0; rest.len > 0; n++) {
-		if (n == COPY_ENTRIES || sync_entry_decode(&rest, ret_last) != 0)
+		if (n == COPY_ENTRIES || !report_next(e, &rest, ret_last))
 			return TAKEN_MALFORMED;
 		const struct sync_entry *s = ret_last;
 		bool gone = (s->flags & SYNC_GONE) != 0;

@@ -375,6 +375,15 @@ uint64_t free_maxn(const struct engine *e, uint64_t hash)
 
 /* ---- entries that others tell of (protocol.md 2.8) ---- */
 
+bool report_next(const struct engine *e, struct bytes *rest, struct sync_entry *ret)
+{
+	if (sync_entry_decode(rest, ret) != 0)
+		return false;
+	if (ret->remaining_ns > remaining_max_ns(e))
+		ret->remaining_ns = remaining_max_ns(e);
+	return true;
+}
+
 /* Not before the holder's belief does: no more of that is left than remaining_ns / (1 + rho), on
  * whichever clock that is counted down (protocol.md 3, Lemma 1). With a margin it would be made
  * longer each time it is told on, and while masters come and go a lease would never end. */
@@ -540,7 +549,7 @@ void lease_accept_reports(struct engine *e, struct lease *l)
 }
 
 /* Another master has it for longer. */
-static void outlast(struct engine *e, uint32_t ref, uint64_t remaining_ns)
+static void outlast(struct engine *e, uint64_t hash, uint32_t ref, uint64_t remaining_ns)
 {
 	struct lease *l = lease_at(e, ref);
 	uint64_t end_ns = end_of_remaining(e, remaining_ns);
@@ -552,8 +561,11 @@ static void outlast(struct engine *e, uint32_t ref, uint64_t remaining_ns)
 		lease_rearm(e, ref); /* lease_due() has put it off */
 		key_changed(e, lease_key(l));
 	}
-	if (lease_is_visible(l))
-		log_visible_change(e, l);
+	if (!lease_is_visible(l))
+		return;
+	log_visible_change(e, l);
+	if (over)
+		key_held(e, hash, lease_key(l));
 }
 
 uint32_t lease_add_report(struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s)
@@ -587,7 +599,7 @@ uint32_t lease_add_report(struct engine *e, uint64_t hash, uint32_t ref, const s
 			side->last_op = s->op_id;
 		}
 	}
-	outlast(e, ref, s->remaining_ns);
+	outlast(e, hash, ref, s->remaining_ns);
 	lease_raise_maxn(e, ref, s->maxn);
 	if ((l->flags & LEASE_UNCONFIRMED) && !(s->flags & SYNC_UNCONFIRMED))
 		lease_flags(e, l, 0, LEASE_UNCONFIRMED | LEASE_ASKED | LEASE_SEALED);

@@ -47,6 +47,9 @@ void lease_rearm(struct engine *e, uint32_t ref);
 /* Load the cache lines that lease_find() reads first. */
 void lease_prefetch_index(const struct engine *e, uint64_t hash);
 
+/* Read the next entry of a peer's report or log; false: it is malformed. A faulty peer must not
+ * shut a key for good, so the remaining time is cut to what no true lease exceeds. */
+bool report_next(const struct engine *e, struct bytes *rest, struct sync_entry *ret);
 /* Entries that other nodes have reported (protocol.md 2.8). 0 or false: no room. */
 uint32_t lease_add_reported(struct engine *e, uint64_t hash, const struct sync_entry *s);
 /* Count one more report of the same instance. Returns the entry's reference, which may be new. */
