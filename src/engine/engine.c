@@ -437,6 +437,9 @@ void engine_step(
 		logs_tick(e);
 		copies_tick(e);
 		break;
+	case EV_STOP:
+		e->stopping = true;
+		break;
 	}
 	ops_run(e);
 	if (e->tickets.head != 0)

@@ -66,6 +66,11 @@ bool engine_holds_nothing(const struct engine *e, uint64_t *ret_top_n);
  * step; 0: there is none. */
 uint64_t engine_left_ns(const struct engine *e);
 
+/* After EV_STOP: for how long the other masters may still need this one to repair a young lock; 0:
+ * it can stop. That is never longer than engine_linger_max_ns(). */
+uint64_t engine_linger_ns(const struct engine *e, const struct engine_time *now);
+uint64_t engine_linger_max_ns(uint32_t attempt_ms, uint32_t drift_ppm);
+
 /* Tell all that this master holds, after its last step. */
 void engine_save(
 	const struct engine *e, void (*each)(void *arg, const struct sync_entry *held), void *arg);

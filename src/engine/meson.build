@@ -12,7 +12,7 @@ engine_files = [
     'queue/hooks.c', 'queue/newcomer.c', 'queue/queue.c', 'queue/observe.c', 'queue/owners.c',
     'queue/waiter.c', 'queue/tickets.c', 'queue/watch.c',
     'coordinator/config.c', 'coordinator/extend.c', 'coordinator/lock.c', 'coordinator/read.c', 'coordinator/release.c', 'coordinator/shorten.c', 'coordinator/steps.c', 'coordinator/update.c',
-    'engine.c', 'peek.c', 'saved.c', 'scan.c', 'validate.c']
+    'engine.c', 'linger.c', 'peek.c', 'saved.c', 'scan.c', 'validate.c']
 engine_sources = files(engine_files)
 engine_lib = static_library('engine', engine_sources,
     include_directories: inc, dependencies: [wire_dep, base_dep], override_options: ['c_std=c11'])

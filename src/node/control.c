@@ -11,10 +11,12 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "engine/engine.h"
 
 enum {
 	DRAIN_MORE_MS = 500, /* shards close their clients within the attempt time; then threads end
 			      * whatever is left, which takes them no time */
+	LINGER_MORE_MS = 200, /* for a shard to tell that it has lingered */
 	STOP_MS = 10000, /* one that has not ended by then hangs; a machine may stand for seconds */
 	MAIL_PER_TURN = 1024,
 	POLL_STOP = 0,
@@ -150,7 +152,10 @@ static void take_mail(struct node *n, const struct clocks *now)
 
 static uint64_t drain_ms(const struct node *n)
 {
-	return n->cfg.attempt_ms + DRAIN_MORE_MS;
+	uint64_t clients_ms = n->cfg.attempt_ms + DRAIN_MORE_MS;
+	uint64_t linger_ms =
+		engine_linger_max_ns(n->cfg.attempt_ms, n->cfg.drift_ppm) / MS + LINGER_MORE_MS;
+	return clients_ms > linger_ms ? clients_ms : linger_ms;
 }
 
 static void begin_to_drain(struct node *n)

@@ -176,6 +176,7 @@ static void control_told(struct shard *s, uint16_t type, const void *body, size_
 	}
 	case MAIL_DRAIN:
 		s->draining = true;
+		shard_step(s, &(struct event){.type = EV_STOP});
 		break;
 	default:
 		CHECK(!"mail of a known type");
@@ -346,7 +347,7 @@ static void drain(struct shard *s)
 {
 	bool gone = clients_drain(s);
 	gone = guests_drain(s) && gone;
-	if (!gone || s->drained || !rounds_ended(s))
+	if (!gone || s->drained || !rounds_ended(s) || engine_linger_ns(s->engine, &s->time) > 0)
 		return;
 	if (mailbox_has_mail(s->mail) || mailbox_unsent(s->mail) || !peers_flushed(s))
 		return;
@@ -389,6 +390,14 @@ static uint64_t min_u64(uint64_t a, uint64_t b)
 	return a < b ? a : b;
 }
 
+static uint64_t drain_wait_ns(const struct shard *s)
+{
+	uint64_t wait = clients_drain_wait_ns(s), linger_ns = engine_linger_ns(s->engine, &s->time);
+	if (s->drain_until_mclk > s->now.mclk)
+		wait = min_u64(wait, s->drain_until_mclk - s->now.mclk);
+	return linger_ns > 0 ? min_u64(wait, linger_ns) : wait;
+}
+
 static uint64_t on_wait_ns(void *self)
 {
 	const struct shard *s = self;
@@ -398,9 +407,8 @@ static uint64_t on_wait_ns(void *self)
 	uint64_t wait = engine_wait_ns(s->engine, &s->time);
 	wait = min_u64(wait, peers_wait_ns(s));
 	wait = min_u64(wait, clients_wait_ns(s));
-	wait = min_u64(wait, clients_drain_wait_ns(s));
-	if (s->drain_until_mclk > s->now.mclk)
-		wait = min_u64(wait, s->drain_until_mclk - s->now.mclk);
+	if (s->draining)
+		wait = min_u64(wait, drain_wait_ns(s));
 	return mailbox_unsent(s->mail) ? min_u64(wait, RING_FULL_RETRY_NS) : wait;
 }
 

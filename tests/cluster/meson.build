@@ -43,6 +43,7 @@ foreach t : [
     ['redis_locks', 360, true],
     ['lost_memory', 360, true],
     ['server', 360, true],
+    ['linger', 360, true],
     ['instruments', 360, true],
     ['commands', 360, true],
     ['service', 360, true],

@@ -37,6 +37,9 @@ enum mutant {
 	MUTANT_VOTE_TWICE,       /* one master's vote counts as often as it arrives */
 	MUTANT_GRANTED_REVIVES,  /* who votes again for a lock does so after its release, too */
 	MUTANT_LOCK_MINORITY,    /* one vote is a lock */
+	MUTANT_SPLIT_PAUSES,     /* the winner of a split pauses as long as its rivals */
+	MUTANT_SPLIT_HASTY,      /* ... or these pause for less than a round */
+	MUTANT_SPLIT_UNDECIDED,  /* a master that does not vote decides a split */
 	MUTANT_LOCK_LATE,        /* votes count beyond the window */
 	MUTANT_BELIEF_LATE,      /* validity counts from the grant */
 	MUTANT_BELIEF_DRIFTLESS, /* holders allow for no drift */
@@ -45,12 +48,13 @@ enum mutant {
 	MUTANT_EXTEND_LATE,      /* extensions count beyond the window, and arrive then */
 	MUTANT_RELEASE_MINORITY, /* one acknowledgement is a release */
 	MUTANT_RELEASE_UNKNOWN_EARLY, /* UNKNOWN while it can still land */
-	MUTANT_RELEASE_ONCE,          /* a release is not repeated to masters that missed it */
-	MUTANT_RELEASE_OUTDATED,      /* a copy whose release was missed is taken for the lock */
-	MUTANT_BREAK_ANY,             /* by token alone, whatever the token is */
-	MUTANT_GRANT_RELEASED,     /* one that was not taken is released, whoever has adopted it */
-	MUTANT_UPDATE_MINORITY,    /* one acknowledgement is a write */
-	MUTANT_UPDATE_UNPREPARED,  /* nobody is asked before a write */
+	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
+	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
+	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
+	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
+	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */
+	MUTANT_UPDATE_MINORITY,   /* one acknowledgement is a write */
+	MUTANT_UPDATE_UNPREPARED, /* nobody is asked before a write */
 	MUTANT_UPDATE_FIRST_REPLY, /* not the highest version, but the first */
 	MUTANT_UPDATE_LATE,        /* an extension is looked for when the write arrives */
 	MUTANT_UPDATE_SHORT,       /* its writers keep the lease for less than was promised */
@@ -73,6 +77,7 @@ enum mutant {
 	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */
 	MUTANT_QUERY_SHADOW,    /* a shadow is no holder */
 	MUTANT_QUERY_RESYNC,    /* nor is a master that knows nothing */
+	MUTANT_QUERY_TRUSTED,   /* a promise that its coordinator confirms is not verified */
 	MUTANT_QUERY_FORGETS,   /* the deletion keeps no floor */
 	MUTANT_QUERY_NEVER,     /* nobody asks, and no abort is sent */
 	MUTANT_DOUBT_UNASKED,   /* a doubt about several instances is not verified */
@@ -117,6 +122,8 @@ enum mutant {
 	MUTANT_HEAL_SLOW,            /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LONG,            /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_STOPPED_FORGETS,      /* what was released just before an orderly stop comes back */
+	MUTANT_LINGER_NEVER, /* a master stops before the others have repaired a young lock */
+	MUTANT_LINGER_VOTES, /* ... or votes for more locks until it stops */
 	/* membership, 2.10 */
 	MUTANT_QUORUM_FIXED,     /* as many votes as the first configuration needed */
 	MUTANT_EPOCH_IGNORED,    /* votes of several configurations count together */

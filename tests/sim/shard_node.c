@@ -515,6 +515,7 @@ void shard_event(struct world *w, unsigned id, const struct event *ev)
 	case EV_MISSED:
 	case EV_CONFIG:
 	case EV_SETTLED:
+	case EV_STOP:
 		break;
 	}
 	shard_loop(w, id);

@@ -412,6 +412,16 @@ void fixture_settled(struct fixture *f, unsigned id)
 	step(f, id, &(struct event){.type = EV_SETTLED});
 }
 
+void fixture_tell_to_stop(struct fixture *f, unsigned id)
+{
+	step(f, id, &(struct event){.type = EV_STOP});
+}
+
+uint64_t fixture_linger_ns(const struct fixture *f, unsigned id)
+{
+	return engine_linger_ns(f->node[id].engine, &f->node[id].time);
+}
+
 void fixture_missed(struct fixture *f, unsigned id)
 {
 	step(f, id, &(struct event){.type = EV_MISSED});

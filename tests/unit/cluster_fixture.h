@@ -115,6 +115,10 @@ void fixture_change_masters(
 /* The configuration a node was started with. */
 struct engine_members fixture_members(const struct fixture *f, unsigned id);
 void fixture_settled(struct fixture *f, unsigned id);
+/* The node is to stop (EV_STOP). */
+void fixture_tell_to_stop(struct fixture *f, unsigned id);
+/* For how long it has to stay then. */
+uint64_t fixture_linger_ns(const struct fixture *f, unsigned id);
 /* Nothing was heard of the others for a while (EV_MISSED). */
 void fixture_missed(struct fixture *f, unsigned id);
 /* Cut or mend both directions. */

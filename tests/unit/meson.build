@@ -77,6 +77,8 @@ unit_tests = [
     ['lock_beside_recovery', files('test_lock_beside_recovery.c'), [fixture, engine_dep]],
     ['waiter_order', files('test_waiter_order.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],
+    ['linger', files('test_linger.c'), [fixture, engine_dep]],
+    ['recovery_released_promise', files('test_recovery_released_promise.c'), [fixture, engine_dep]],
     ['report_bounds', files('test_report_bounds.c'), [fixture, engine_dep]],
     ['recovery_rolling', files('test_recovery_rolling.c'), [fixture, engine_dep]],
     ['recovery_busy_key', files('test_recovery_busy_key.c'), [fixture, engine_dep]],

@@ -51,6 +51,11 @@ uint64_t engine_wait_ns(const struct engine *e, const struct engine_time *now)
 	return e->queue_n != 0 ? 0 : UINT64_MAX;
 }
 
+uint64_t engine_linger_ns(const struct engine *e, const struct engine_time *now)
+{
+	return 0;
+}
+
 uint64_t engine_hlc(const struct engine *e)
 {
 	return e->hlc;

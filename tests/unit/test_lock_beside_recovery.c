@@ -20,6 +20,42 @@ static void held_key_is_called_held_while_a_master_recovers(void **state)
 	fixture_free(f);
 }
 
+/* Each rival has the vote of one of the two masters that vote. Danger: both withdraw, or pause for
+ * equally long, and meet again. Master 3 is the queue owner of some of these keys. */
+static void split_of_two_voters_is_decided_without_a_pause(void **state)
+{
+	(void)state;
+	for (char key[] = "a"; key[0] <= 'l'; key[0]++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_crash(f, 3);
+		fixture_restart(f, 3);
+		f->hold = true;
+		uint64_t one = fixture_lock(f, 1, key, "one", TTL_MS);
+		uint64_t two = fixture_lock(f, 2, key, "two", TTL_MS);
+		f->hold = false;
+		fixture_settle(f);
+		assert_int_equal(fixture_is_ok(f, one) + fixture_is_ok(f, two), 1);
+		fixture_free(f);
+	}
+}
+
+/* Master 3 has missed a lock, and the answers that the others hold it are under way when it is
+ * released. Danger: the master stops voting on the free key for a second. */
+static void release_ends_a_repair_that_has_asked(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+	fixture_run_ms(f, REPAIR_BEGUN_MS);
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "holder")));
+	fixture_let_go(f);
+	fixture_crash(f, 2);
+	fixture_lock_ok(f, 1, "k", "next", TTL_MS);
+	fixture_free(f);
+}
+
 /* Master 3 has promised the loser of a race, and so it repairs the key for a second. */
 static void waiter_at_a_master_that_repairs_keeps_its_place(void **state)
 {
@@ -88,6 +124,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(held_key_is_called_held_while_a_master_recovers),
+		cmocka_unit_test(split_of_two_voters_is_decided_without_a_pause),
+		cmocka_unit_test(release_ends_a_repair_that_has_asked),
 		cmocka_unit_test(waiter_at_a_master_that_repairs_keeps_its_place),
 		cmocka_unit_test(queue_owner_that_does_not_vote_wakes_its_waiter),
 		cmocka_unit_test(queue_owner_that_does_not_vote_keeps_one_queue),

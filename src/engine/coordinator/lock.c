@@ -105,12 +105,14 @@ void lock_attempt(struct engine *e, struct op *op)
  * vote the lock would be on a bare majority until the master has repaired it. */
 static void ask_again(struct engine *e, const struct op *op)
 {
+	/* Who has not answered yet may refuse it, too. Not if the RELEASE went before it. */
+	bool woken = op->in_queue && !(op->handed && op->attempts == 1);
+	if (op->told == 0 && !woken)
+		return;
 	/* It arrives within another T_att. A lease that could be over by then must not begin anew.
 	 */
 	if (!round_in_window(e, op) || op->ttl_ms * NS_PER_MS <= e->attempt_ns * 9 / 4)
 		return;
-	/* Who has not answered yet may refuse it, too. Not if the RELEASE went before it. */
-	bool woken = op->in_queue && !(op->handed && op->attempts == 1);
 	uint16_t mask = 0;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_HELD || (woken && op->verdicts[i] == 0))
@@ -319,9 +321,18 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 	}
 }
 
+/* Pause longer, by the time of this round: so long the next attempt of a rival may need. */
+static void give_way(struct engine *e, struct op *op)
+{
+	uint64_t took_ns = e->now.fast_ns - op->t0_ns, most_ns = BACKOFF_CAP_MS * NS_PER_MS;
+	uint64_t due_ns = op->timer_ns + (took_ns < most_ns ? took_ns : most_ns);
+	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
+}
+
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
-	bool keeps_seat = op->verdicts[queue_owner(e, op)] == VERDICT_ACK;
+	bool keeps_seat = op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
+	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	if (f->stale || keeps_seat) {
 		op->prev = op->uid;
 		aborted_remember(e, op->uid.n, op->ttl_ms);
@@ -329,13 +340,16 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 		abort_attempt(e, op, op->uid, may_hold(e, op));
 		op->prev = (struct ballot){0};
 	}
-	if (f->stale && op->attempts < 8) {
+	/* The clock has learnt, or the rivals withdraw and pause: nothing to wait for. */
+	if ((f->stale || (keeps_seat && rivals)) && op->attempts < 8) {
 		e->stats.retries++;
-		lock_attempt(e, op); /* the clock has learnt: nothing to wait for */
+		lock_attempt(e, op);
 		return;
 	}
 	op->state = OPS_LOCK_BACKOFF;
 	op_retry_later(e, op);
+	if (rivals && !keeps_seat)
+		give_way(e, op);
 }
 
 /* The key is taken, and the cluster is there: so many refuse, or, where masters are away, so many
@@ -346,6 +360,13 @@ static bool is_taken(const struct engine *e, const struct op *op, const struct f
 	bool hopeless = votes + round_outstanding(op) < e->masters.majority;
 	return f->refused >= e->masters.blocking ||
 	       (f->refused > 0 && hopeless && votes + f->refused >= e->masters.majority);
+}
+
+/* Where all masters stop at once, they linger for longer than this node keeps its clients. */
+static bool is_last_attempt(const struct engine *e, const struct op *op)
+{
+	return e->now.fast_ns >= op->deadline_ns ||
+	       (e->stopping && round_count(e, op, VERDICT_RESYNC) >= e->masters.blocking);
 }
 
 static void failed(struct engine *e, struct op *op)
@@ -373,7 +394,7 @@ static void failed(struct engine *e, struct op *op)
 	bool has_time = op->wait && op->attempts > 3 && e->now.fast_ns < lock_wait_until_ns(e, op);
 	bool settled = f.held_by_one || (f.promised_to_one && op->idempotent) ||
 		       (f.in_the_way && has_time);
-	if (f.limit >= e->masters.blocking || settled || e->now.fast_ns >= op->deadline_ns) {
+	if (f.limit >= e->masters.blocking || settled || is_last_attempt(e, op)) {
 		abort_attempt(e, op, op->uid, may_hold(e, op));
 		op->prev = (struct ballot){0};
 		if (f.limit >= e->masters.blocking)

@@ -7,6 +7,11 @@
  */
 enum { REPEATS_MAX = 3, REPEATED_MS = 1000, REPEATED_ATTEMPTS = 3 };
 
+static uint16_t own_bit(const struct engine *e)
+{
+	return e->masters.self_index == NO_MASTER ? 0 : (uint16_t)(1u << e->masters.self_index);
+}
+
 bool release_is_of(const struct engine *e, const struct op *op, uint64_t token, struct bytes value)
 {
 	if (op->has_token && op->token != token)
@@ -88,13 +93,12 @@ void release_send(
 
 /* The guard of a master that is promised to a rival stands against the RELEASE, but with a majority
  * sealed nothing can be done with its copy any more. Where other nodes are asked for the same
- * release, those that are silent may be promised as well. */
-static void release_leftovers(struct engine *e, struct op *op)
+ * release, those that are silent may be promised as well. The masters of @mask are told, too. */
+static void release_leftovers(struct engine *e, struct op *op, uint16_t mask)
 {
-	uint16_t mask = 0;
 	if (op->idempotent)
-		mask = op->asked & (uint16_t)~op->answered;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		mask |= op->asked & (uint16_t)~op->answered;
+	for (unsigned i = 0; op->told != 0 && i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_PROMISED)
 			mask |= (uint16_t)(1u << i);
 	if (mask == 0)
@@ -106,7 +110,7 @@ static void release_leftovers(struct engine *e, struct op *op)
 		.op_id = op->op_id};
 	struct msg reply;
 	send_masters(e, mask, &m);
-	if (e->masters.self_index != NO_MASTER && (mask & (1u << e->masters.self_index)))
+	if (mask & own_bit(e))
 		(void)master_handle(e, op->hash, &m, &reply);
 }
 
@@ -133,10 +137,8 @@ static uint16_t to_be_told(const struct engine *e, const struct op *op)
 		uint64_t down_ns = e->masters.unlinked_ns[e->cfg.masters[i]];
 		if (down_ns != 0 && e->now.slow_ns - down_ns < repeated_ns(e))
 			mask |= (uint16_t)(1u << i);
-		if (i == e->masters.self_index)
-			mask &= (uint16_t) ~(1u << i);
 	}
-	return mask;
+	return mask & (uint16_t)~own_bit(e);
 }
 
 /* A master that has missed the release keeps its copy of the lock. If another one restarts and
@@ -169,7 +171,7 @@ void release_heard(struct engine *e, struct op *op)
 {
 	if (op->told != 0) {
 		newcomers_note(e, op);
-		release_leftovers(e, op); /* this node may stop before the first repetition */
+		release_leftovers(e, op, 0); /* this node may stop before the first repetition */
 	}
 	uint16_t left = unacknowledged(e, op, op->asked);
 	if (left == 0) {
@@ -183,7 +185,8 @@ void release_heard(struct engine *e, struct op *op)
 static void released(struct engine *e, struct op *op, unsigned acks)
 {
 	round_rtt(e, op);
-	release_leftovers(e, op);
+	/* This node's master is not asked while it learns, but may have been told of the lock. */
+	release_leftovers(e, op, own_bit(e) & (uint16_t)~op->asked);
 	if (op->told != 0)
 		newcomers_note(e, op);
 	/* It was there when its value was compared. */

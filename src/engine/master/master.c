@@ -96,6 +96,10 @@ static bool on_trylock(
 		tell_instance(e, lease_at(e, ref), reply);
 		return ballot_cover(e, m->uid.n);
 	}
+	if (master_lingers(e)) {
+		reply->verdict = VERDICT_RESYNC;
+		return true;
+	}
 	uint64_t maxn = free_maxn(e, hash);
 	if (m->uid.n < maxn || (m->uid.n == maxn && !granted)) {
 		reply->verdict = VERDICT_STALE;
@@ -132,6 +136,8 @@ static bool on_release(
 	}
 	if (ref != 0 && lease_at(e, ref)->token > m->uid.n)
 		tell_value(e, lease_at(e, ref), reply); /* the client may mean this one */
+	if (e->repairs.used != 0)
+		repair_released(e, hash, m->uid);
 	if (m->op_id != 0)
 		releases_note(&e->table.releases, m->op_id, m->uid.n);
 	/* Where a rival's promise took the place of the lock, nothing ends here. */
@@ -435,6 +441,8 @@ void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 	if (l != NULL && !(l->flags & (LEASE_IN_DOUBT | LEASE_IN_REPAIR)) &&
 		ballot_eq(lease_uid(l), m->uid)) {
 		lease_confirm(e, hash, ref);
+		if (m->flags & MSG_ANSWER)
+			lease_verify(e, ref); /* it may have been released since */
 		return;
 	}
 	if (!slot_votes(e, slot_of(e, hash)))

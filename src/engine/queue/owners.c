@@ -16,9 +16,13 @@ static unsigned first_of(const struct engine *e, const struct op *op, uint16_t m
 	return best;
 }
 
-unsigned queue_owner(const struct engine *e, const struct op *op)
+unsigned deciding_master(const struct engine *e, const struct op *op)
 {
-	return first_of(e, op, masters_reachable(e, op->slot));
+	uint16_t mask = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
+	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		if (op->verdicts[i] == VERDICT_RESYNC || op->verdicts[i] == VERDICT_SHADOW)
+			mask &= (uint16_t) ~(1u << i);
+	return first_of(e, op, mask);
 }
 
 unsigned ticket_owner(const struct engine *e, const struct op *op)

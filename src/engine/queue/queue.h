@@ -21,10 +21,10 @@ struct op *queue_head_of(const struct engine *e, uint64_t hash, struct bytes key
 void queue_wake(struct engine *e, struct op *head);
 
 /* ---- owners.c: which master keeps the queue of a key ---- */
-/* Index of the first linked master in rendezvous order, which breaks ties. Safety never depends on
- * it. */
-unsigned queue_owner(const struct engine *e, const struct op *op);
-/* The same, without masters that are silent. It keeps the queue. */
+/* Index of the master that breaks a tie between rivals: the first in rendezvous order that may vote
+ * in this attempt. Safety never depends on it. */
+unsigned deciding_master(const struct engine *e, const struct op *op);
+/* Index of the first linked master in that order that is not silent. It keeps the queue. */
 unsigned ticket_owner(const struct engine *e, const struct op *op);
 
 /* ---- tickets.c: the queue owner wakes the first waiter of all nodes ---- */

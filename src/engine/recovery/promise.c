@@ -72,6 +72,7 @@ static void ask_self(struct engine *e, uint64_t hash, uint32_t ref, const struct
 		return;
 	if (answer.type == MSG_CONFIRM) {
 		lease_confirm(e, hash, ref);
+		lease_verify(e, ref); /* it may have been released since */
 	} else if (slot_votes(e, m->slot)) {
 		lease_withdraw(e, hash, ref);
 	} else {

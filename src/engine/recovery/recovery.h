@@ -90,6 +90,10 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key);
 void repair_hinted(struct engine *e, uint64_t hash, struct bytes key);
 /* Would the repair of the key with this hash, which does not vote, bring that instance back? */
 bool repair_is_of(const struct engine *e, uint64_t hash, struct ballot uid);
+/* This instance is released. If a repair has not stopped the vote yet, what it was told is
+ * outdated.
+ */
+void repair_released(struct engine *e, uint64_t hash, struct ballot uid);
 /* An attempt to lock a key of this hash has been given up: it may have kept a repair waiting. */
 void repair_rival_gone(struct engine *e, uint64_t hash);
 /* Another master has reported a lock that this one lacks. */

@@ -145,9 +145,18 @@ static void give_up_for_now(struct engine *e, struct repair *h)
 	give_up(e, h);
 }
 
+static void check_later(struct engine *e, struct repair *h)
+{
+	h->state = REPAIR_LATER;
+	h->uid = (struct ballot){0};
+	h->tries = 0;
+	h->rival = false;
+	again_at(e, h, e->now.slow_ns + e->attempt_ns / LATER_PARTS);
+}
+
 void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 {
-	if (e->cfg.n_masters == 1)
+	if (e->cfg.n_masters == 1 || master_lingers(e))
 		return;
 	struct repair *h = repair_of(e, hash);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
@@ -157,13 +166,16 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 		return;
 	if (h == NULL)
 		h = repair_new(e, hash, key);
-	if (h == NULL)
-		return;
-	h->state = REPAIR_LATER;
-	h->uid = (struct ballot){0};
-	h->tries = 0;
-	h->rival = false;
-	again_at(e, h, due_ns);
+	if (h != NULL)
+		check_later(e, h);
+}
+
+void repair_released(struct engine *e, uint64_t hash, struct ballot uid)
+{
+	struct repair *h = repair_of(e, hash);
+	if (h != NULL && uid.n >= h->uid.n &&
+		(h->state == REPAIR_CHECK || (h->state == REPAIR_LATER && h->rival)))
+		check_later(e, h);
 }
 
 void repair_hinted(struct engine *e, uint64_t hash, struct bytes key)

@@ -116,6 +116,7 @@ enum event_type {
 		     * is none any more has kept for them may go */
 	EV_CEILING, /* ballots up to n are durable */
 	EV_TICK,    /* time passes: expiry, timeouts, answers that wait in line. Bounded work. */
+	EV_STOP,    /* the node is to stop: vote for no more locks; see engine_linger_ns() */
 };
 
 struct engine_members {

@@ -102,6 +102,7 @@ struct table {
 	struct tombs tombs;
 	struct releases releases;
 	uint64_t n_leases, n_promises, n_hidden, n_reported, n_in_doubt, n_in_repair;
+	uint64_t voted_ns; /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;
 	uint64_t names_idle, names_cursor;
 	/* Attempts of this node's clients that were given up. */
@@ -128,6 +129,7 @@ struct engine {
 	_Atomic uint64_t steps; /* odd while one is under way: peek.c */
 	struct engine_time now;
 	enum node_status status;
+	bool stopping; /* since EV_STOP */
 	uint64_t attempt_ns, drift_ppm;
 	uint64_t promise_ns; /* T_promise */
 	uint64_t wait_ns;    /* T_wait */
@@ -162,6 +164,12 @@ static inline unsigned count_bits(uint16_t mask)
 	for (; mask != 0; mask &= (uint16_t)(mask - 1))
 		n++; /* few bits; popcount is a call into libgcc on the oldest x86-64 */
 	return n;
+}
+
+/* This node is to stop, and the other masters can grant locks without it. */
+static inline bool master_lingers(const struct engine *e)
+{
+	return e->stopping && count_bits(e->masters.links_up) >= e->masters.majority;
 }
 
 static inline struct lease *lease_at(const struct engine *e, uint32_t ref)

@@ -147,6 +147,7 @@ uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 	if (m->req == 0) /* passed on: promise.c */
 		l->flags |= LEASE_ASKED;
 	count_lease(e, l, 1);
+	e->table.voted_ns = e->now.slow_ns;
 	/* Is its coordinator still there then? The wheel is re-armed lazily to the end. */
 	bool own = m->node == e->cfg.self; /* a vote of this node's is not passed on */
 	uint64_t look_ns = e->now.slow_ns + (own ? e->promise_ns : e->attempt_ns / PASS_ON_PARTS);

@@ -201,6 +201,8 @@ void print_engine(struct print *p, const struct engine *e, const struct engine_t
 	PRINT_FIELDS(p, &e->cfg, n_masters, replica);
 	PRINT_FIELDS(p, &e->cfg, cid, start_n);
 	print_word(p, e->status);
+	if (run.traits.lingers)
+		print_word(p, e->table.voted_ns << 1 | e->stopping);
 	if (run.traits.stops && script_operates())
 		PRINT(p, e->now); /* a stop counts what is left from the last step */
 	PRINT_FIELDS(p, e, rtt_ns, prng);

@@ -121,6 +121,7 @@ enum deed {
 	RESTART,  /* the node is killed, and starts again after `ttl` */
 	SHUTDOWN, /* the node stops in good order, and starts again; with `ttl`: after that, and not
 		   * before all masters vote */
+	LINGER,   /* as SHUTDOWN with `ttl`, and the node lingers before it stops */
 	ISOLATE,  /* no message to or from the node for `ttl` */
 	UNPOWER,  /* the same, and the others are to do without it after one attempt-time */
 	UNLINK,   /* the links of the nodes in `leaves` break, and are made again after `ttl` */
@@ -167,7 +168,7 @@ extern const struct scenario scenarios[]; /* the last one has no name */
 /* What follows from the acts of a scenario. */
 struct traits {
 	unsigned keys;
-	bool replicas, waiters, stops;
+	bool replicas, waiters, stops, lingers;
 };
 
 /* ---- script.c: clients and operators do what the scenario says ---- */
@@ -186,7 +187,7 @@ bool script_operates(void);
 enum trouble_kind {
 	TROUBLE_JOIN,    /* masters join, or replicas change */
 	TROUBLE_LEAVE,   /* a master leaves, and takes its copy of each lock with it */
-	TROUBLE_RESTART, /* planned: SHUTDOWN with `ttl` */
+	TROUBLE_RESTART, /* planned: LINGER, or SHUTDOWN with `ttl` */
 	TROUBLE_FAULT,
 };
 

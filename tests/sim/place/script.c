@@ -240,6 +240,28 @@ static void set_nodes(struct world *w, unsigned who, const struct act *a)
 	run.tried[who] |= change_ask(w, a->node, &t);
 }
 
+/* Tell the node to stop. False: it has done so, or has ended otherwise. As the control thread does,
+ * the operator gives it no more than the longest time. */
+static bool lingers(struct world *w, unsigned who, const struct act *a)
+{
+	struct node *n = &w->node[a->node];
+	uint64_t most_ns = engine_linger_max_ns(n->cfg.attempt_ms, n->cfg.drift_ppm) + 10 * MS;
+	if (!run.tried[who]) {
+		run.tried[who] = true;
+		run.change[who] = trouble_begins(w, TROUBLE_RESTART);
+		trouble_lasts(run.change[who], most_ns + a->ttl * MS);
+		node_step(w, a->node, &(struct event){.type = EV_STOP}, -1);
+	}
+	if (!n->up || !n->engine->stopping)
+		return false;
+	node_clocks(w, a->node);
+	bool in_time = w->now < run.trouble[run.change[who]].begin + most_ns;
+	if (n->paused_until > w->now || (in_time && engine_linger_ns(n->engine, &n->time) > 0))
+		return true;
+	node_stop_for(w, a->node, a->ttl * MS);
+	return false;
+}
+
 static void operate(struct world *w, unsigned who)
 {
 	const struct act *a = next_act(who);
@@ -247,6 +269,11 @@ static void operate(struct world *w, unsigned who)
 		return;
 	if (a->what == SETNODES) {
 		set_nodes(w, who, a);
+		return;
+	}
+	if (a->what == LINGER) {
+		if ((run.tried[who] || spaced_masters_work(w)) && !lingers(w, who, a))
+			act_over(who);
 		return;
 	}
 	/* Who restarts one node after another goes on when all masters vote. */
@@ -321,7 +348,8 @@ struct traits script_traits(const struct scenario *s)
 	for (const struct act *a = s->acts; a->what != END; a++) {
 		t.keys = a->key < t.keys ? t.keys : a->key + 1U;
 		t.replicas |= a->replicas != 0;
-		t.stops |= a->what == SHUTDOWN;
+		t.stops |= a->what == SHUTDOWN || a->what == LINGER;
+		t.lingers |= a->what == LINGER;
 		t.waiters |= a->what == LOCK_WAIT;
 	}
 	return t;

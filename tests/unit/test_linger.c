@@ -1,0 +1,124 @@
+/* A master that is told to stop stays until the others have repaired its young locks (protocol.md
+ * 2.8). Dangers: the winner of a race loses its lock in a planned restart; a stop takes time, or
+ * keeps clients waiting, where that helps nobody. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { LEASE_MS = 30000, LINGER_MS = 1770 /* T_wait + 3/4 T_att */ };
+
+/* The last master has promised the key to a rival when the winner's request comes. The masters
+ * beyond a bare majority have, too. */
+static void race(struct fixture *f, const char *key)
+{
+	for (unsigned id = f->n / 2 + 2; id <= f->n; id++)
+		fixture_delay(f, 1, id, 0);
+	fixture_lock_ok(f, 1, key, "winner", LEASE_MS);
+	uint64_t rival = fixture_lock(f, f->n, key, "rival", LEASE_MS);
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, rival), OUT_HELD);
+	assert_int_equal(fixture_stats(f, f->n).leases, 0);
+}
+
+static void linger(struct fixture *f, unsigned id)
+{
+	for (unsigned ms = 0; fixture_linger_ns(f, id) > 0; ms++) {
+		assert_true(ms < LINGER_MS);
+		fixture_run_ms(f, 1);
+	}
+}
+
+static void winner_of_a_race_outlives_a_stop(void **state)
+{
+	(void)state;
+	for (unsigned masters = 3; masters <= 5; masters++) {
+		struct fixture *f = fixture_new(masters, fixture_one_slot);
+		race(f, "k");
+		fixture_tell_to_stop(f, 2);
+		linger(f, 2);
+		fixture_crash(f, 2);
+		uint64_t tag = fixture_extend(f, 1, "k", "winner", LEASE_MS);
+		assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+		fixture_free(f);
+	}
+}
+
+static void later_locks_do_without_it(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "before", "v", LEASE_MS);
+	fixture_tell_to_stop(f, 2);
+	fixture_run_ms(f, 100);
+	fixture_lock_ok(f, 1, "after", "v", LEASE_MS);
+	fixture_run_ms(f, LINGER_MS - 100);
+	assert_int_equal(fixture_linger_ns(f, 2), 0);
+	assert_int_equal(fixture_stats(f, 2).leases, 1);
+	assert_int_equal(fixture_stats(f, 2).resync, 0);
+	fixture_free(f);
+}
+
+static void holders_extend_and_release_meanwhile(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	race(f, "k");
+	fixture_tell_to_stop(f, 2);
+	assert_true(fixture_is_ok(f, fixture_extend(f, 1, "k", "winner", LEASE_MS)));
+	assert_true(fixture_linger_ns(f, 2) > 0);
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "winner")));
+	assert_int_equal(fixture_linger_ns(f, 2), 0);
+	fixture_free(f);
+}
+
+static void old_locks_hold_up_no_stop(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
+	fixture_run_ms(f, LINGER_MS);
+	fixture_tell_to_stop(f, 2);
+	assert_int_equal(fixture_linger_ns(f, 2), 0);
+	fixture_free(f);
+}
+
+/* It finishes the locks that its clients have asked for, and goes. */
+static void master_that_the_others_need_votes_on(void **state)
+{
+	(void)state;
+	for (unsigned masters = 1; masters <= 3; masters++) {
+		struct fixture *f = fixture_new(masters, fixture_one_slot);
+		if (masters == 3)
+			fixture_crash(f, 3);
+		fixture_tell_to_stop(f, 1);
+		fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
+		assert_int_equal(fixture_linger_ns(f, 1), 0);
+		fixture_free(f);
+	}
+}
+
+static void client_is_answered_when_all_masters_stop(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	for (unsigned id = 1; id <= 3; id++)
+		fixture_tell_to_stop(f, id);
+	assert_int_equal(fixture_outcome(f, fixture_lock(f, 1, "k", "v", LEASE_MS)), OUT_NOQUORUM);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(winner_of_a_race_outlives_a_stop),
+		cmocka_unit_test(later_locks_do_without_it),
+		cmocka_unit_test(holders_extend_and_release_meanwhile),
+		cmocka_unit_test(old_locks_hold_up_no_stop),
+		cmocka_unit_test(master_that_the_others_need_votes_on),
+		cmocka_unit_test(client_is_answered_when_all_masters_stop),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
