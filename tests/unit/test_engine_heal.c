@@ -234,8 +234,7 @@ static void test_heal_waits_for_a_release_that_is_under_way(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_missed_by(f, 1, 3, "k", "v", 30000);
-	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "k", "v", 30000)), OUT_OK);
-	fixture_run_ms(f, 245); /* 3 is about to look whether the others hold it */
+	fixture_run_ms(f, 245);
 	fixture_lose(f, 1, 2, MSG_RELEASE);
 	fixture_delay(f, 1, 1, MSG_RELEASE);
 	struct msg release = {.type = MSG_RELEASE,
@@ -243,6 +242,7 @@ static void test_heal_waits_for_a_release_that_is_under_way(void **state)
 		.key = bytes_str("k"),
 		.uid = {fixture_result(f, fixture_read(f, 1, "k", false))->r.token, 0x1001}};
 	fixture_msg(f, 1, 3, release); /* 3 acknowledges it first */
+	fixture_missed(f, 3);          /* no repair was there to note that */
 	fixture_run_ms(f, 300);
 	assert_int_equal(fixture_stats(f, 3).resync, 1);
 	fixture_let_go(f);

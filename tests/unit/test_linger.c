@@ -8,7 +8,8 @@
 
 #include <cmocka.h>
 
-enum { LEASE_MS = 30000, LINGER_MS = 1770 /* T_wait + 3/4 T_att */ };
+enum { LEASE_MS = 30000, SHORT_MS = 400, ASKED_MS = 260 /* T_att / 4 */ };
+enum { LINGER_MS = 1770 /* T_wait + 3/4 T_att */ };
 
 /* The last master has promised the key to a rival when the winner's request comes. The masters
  * beyond a bare majority have, too. */
@@ -44,6 +45,64 @@ static void winner_of_a_race_outlives_a_stop(void **state)
 		assert_int_equal(fixture_outcome(f, tag), OUT_OK);
 		fixture_free(f);
 	}
+}
+
+static void assert_outlives_the_stop_of_master_2(struct fixture *f, const char *value)
+{
+	fixture_tell_to_stop(f, 2);
+	linger(f, 2);
+	fixture_crash(f, 2);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "k", value, LEASE_MS)), OUT_OK);
+	fixture_free(f);
+}
+
+/* Master 3 asks about a lock that is over, and misses the next one before the last answer comes. */
+static void lock_missed_during_a_question_is_repaired(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	race(f, "k");
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "winner")));
+	fixture_delay_reply(f, 2, 3, MSG_SYNC);
+	fixture_run_ms(f, ASKED_MS);
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_lock_ok(f, 1, "k", "next", LEASE_MS);
+	fixture_let_go(f);
+	assert_outlives_the_stop_of_master_2(f, "next");
+}
+
+/* Master 3 repairs a lock whose holder dies, and so refuses the next one. */
+static void later_grant_ends_the_repair_before_it(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 3, "k", "dead", SHORT_MS);
+	while (fixture_stats(f, 3).resync == 0) {
+		assert_true(fixture_is_ok(f, fixture_extend(f, 1, "k", "dead", SHORT_MS)));
+		fixture_run_ms(f, SHORT_MS / 4);
+	}
+	fixture_run_ms(f, SHORT_MS);
+	fixture_lock_ok(f, 1, "k", "next", LEASE_MS);
+	assert_outlives_the_stop_of_master_2(f, "next");
+}
+
+static void with_a_replica(struct engine_config *cfg)
+{
+	cfg->slots = 1;
+	cfg->replica = cfg->self == 4;
+}
+
+static void replica_follows_another_master(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, with_a_replica);
+	fixture_run_ms(f, SHORT_MS);
+	fixture_lock_ok(f, 2, "before", "v", LEASE_MS);
+	fixture_tell_to_stop(f, 1);
+	fixture_lock_ok(f, 2, "after", "v", LEASE_MS);
+	fixture_run_ms(f, SHORT_MS);
+	fixture_assert_copy(f, 4, "after", "v");
+	fixture_free(f);
 }
 
 static void later_locks_do_without_it(void **state)
@@ -110,15 +169,31 @@ static void client_is_answered_when_all_masters_stop(void **state)
 	fixture_free(f);
 }
 
+static void client_is_answered_beside_a_silent_master(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_pause(f, 3, true);
+	fixture_tell_to_stop(f, 1);
+	uint64_t tag = fixture_lock(f, 1, "k", "v", LEASE_MS);
+	fixture_run_ms(f, 900); /* its node keeps the connection for T_att */
+	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_NOQUORUM);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(winner_of_a_race_outlives_a_stop),
+		cmocka_unit_test(lock_missed_during_a_question_is_repaired),
+		cmocka_unit_test(later_grant_ends_the_repair_before_it),
+		cmocka_unit_test(replica_follows_another_master),
 		cmocka_unit_test(later_locks_do_without_it),
 		cmocka_unit_test(holders_extend_and_release_meanwhile),
 		cmocka_unit_test(old_locks_hold_up_no_stop),
 		cmocka_unit_test(master_that_the_others_need_votes_on),
 		cmocka_unit_test(client_is_answered_when_all_masters_stop),
+		cmocka_unit_test(client_is_answered_beside_a_silent_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -362,11 +362,11 @@ static bool is_taken(const struct engine *e, const struct op *op, const struct f
 	       (f->refused > 0 && hopeless && votes + f->refused >= e->masters.majority);
 }
 
-/* Where all masters stop at once, they linger for longer than this node keeps its clients. */
+/* A node that is to stop keeps its clients for T_att: too short to wait for masters to vote. */
 static bool is_last_attempt(const struct engine *e, const struct op *op)
 {
-	return e->now.fast_ns >= op->deadline_ns ||
-	       (e->stopping && round_count(e, op, VERDICT_RESYNC) >= e->masters.blocking);
+	unsigned voters = count_bits(op->answered) - round_count(e, op, VERDICT_RESYNC);
+	return e->now.fast_ns >= op->deadline_ns || (e->stopping && voters < e->masters.majority);
 }
 
 static void failed(struct engine *e, struct op *op)

@@ -75,7 +75,7 @@ static void answer(struct engine *e, uint32_t ref)
 		.held_ns = e->now.slow_ns - f->asked_ns,
 	};
 	bool batch = f->at_once || e->now.slow_ns - f->sent_ns >= log_interval_ns(e);
-	if (!slot_votes(e, slot)) {
+	if (!may_be_copied(e, slot)) {
 		m.verdict = VERDICT_RESYNC;
 	} else if (f->cursor < log->first || f->cursor > log->next) {
 		m.verdict = VERDICT_GAP;
@@ -132,7 +132,7 @@ void log_follow(struct engine *e, uint8_t from, const struct msg *m)
 {
 	if (m->req == 0 || m->slot >= e->cfg.slots || m->slot % e->cfg.threads != e->cfg.shard)
 		return;
-	uint32_t ref = slot_votes(e, m->slot) ? follower_of(e, m->slot, from) : 0;
+	uint32_t ref = may_be_copied(e, m->slot) ? follower_of(e, m->slot, from) : 0;
 	if (ref == 0) {
 		cannot_tell(e, from, m);
 		return;

@@ -427,8 +427,10 @@ bool master_handle(struct engine *e, uint64_t hash, const struct msg *m, struct 
 }
 
 /* Is the entry about nothing but instances before @n? */
-static bool is_earlier(const struct lease *l, uint64_t n)
+static bool is_earlier(const struct engine *e, uint64_t hash, const struct lease *l, uint64_t n)
 {
+	if ((l->flags & LEASE_NOT_LIVE) == LEASE_IN_REPAIR)
+		return repair_is_before(e, hash, n);
 	return lease_is_live(l) ? l->token < n : (l->flags & LEASE_IN_DOUBT) && l->maxn < n;
 }
 
@@ -447,7 +449,7 @@ void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 	}
 	if (!slot_votes(e, slot_of(e, hash)))
 		return; /* it is learnt with all others */
-	bool over = !(m->flags & MSG_ANSWER) && l != NULL && is_earlier(l, m->uid.n);
+	bool over = !(m->flags & MSG_ANSWER) && l != NULL && is_earlier(e, hash, l, m->uid.n);
 	if (over && (l->flags & LEASE_IN_REPAIR))
 		ref = repair_stop(e, hash, ref);
 	if (over && ref != 0)

@@ -21,3 +21,9 @@ void log_link_down(struct engine *e, uint8_t node);
 void logs_tick(struct engine *e);
 void logs_stats(const struct engine *e, struct engine_stats *ret);
 void logs_validate(const struct engine *e);
+
+/* May a replica copy the slot from this master? One that lingers lacks the new locks. */
+static inline bool may_be_copied(const struct engine *e, uint16_t slot)
+{
+	return slot_votes(e, slot) && !master_lingers(e);
+}

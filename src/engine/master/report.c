@@ -116,6 +116,8 @@ static void report_key(struct engine *e, const struct msg *m, struct msg *reply)
 /* A master that kept its memory asks those of before the change, whether they vote again or not. */
 static bool may_report(const struct engine *e, const struct msg *m)
 {
+	if (m->flags & MSG_COPY)
+		return may_be_copied(e, m->slot);
 	bool merge = (m->flags & (MSG_MERGE | MSG_ONE_KEY)) == MSG_MERGE;
 	return slot_votes(e, m->slot) || (merge && e->recovery.slot_reports[m->slot]);
 }

@@ -90,12 +90,12 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key);
 void repair_hinted(struct engine *e, uint64_t hash, struct bytes key);
 /* Would the repair of the key with this hash, which does not vote, bring that instance back? */
 bool repair_is_of(const struct engine *e, uint64_t hash, struct ballot uid);
-/* This instance is released. If a repair has not stopped the vote yet, what it was told is
- * outdated.
- */
-void repair_released(struct engine *e, uint64_t hash, struct ballot uid);
+/* The same for an instance before @n. */
+bool repair_is_before(const struct engine *e, uint64_t hash, uint64_t n);
 /* An attempt to lock a key of this hash has been given up: it may have kept a repair waiting. */
 void repair_rival_gone(struct engine *e, uint64_t hash);
+/* This instance is released: no repair stops the vote for it, or for an earlier one. */
+void repair_released(struct engine *e, uint64_t hash, struct ballot uid);
 /* Another master has reported a lock that this one lacks. */
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s);
 /* End the repair of this entry. Returns the entry if the key is still in doubt, else 0. */

@@ -115,12 +115,13 @@ static void give_up(struct engine *e, struct repair *h)
 	uint32_t ref =
 		h->state == REPAIR_WAIT || h->state == REPAIR_ASK ? entry_in_repair(e, h) : 0;
 	uint64_t hash = h->hash;
+	struct bytes key = repair_key(e, h); /* it lasts until the next step */
 	bool again = h->again;
 	repair_free(e, h);
+	if (again)
+		repair_later(e, hash, key);
 	if (ref == 0)
 		return;
-	if (again)
-		repair_later(e, hash, lease_key(lease_at(e, ref)));
 	struct lease *l = lease_at(e, ref);
 	if ((l->flags & LEASE_IN_DOUBT) && e->now.slow_ns < l->end_ns)
 		lease_put_in_doubt(e, ref, lease_doubted(l), l->end_ns);
@@ -145,15 +146,6 @@ static void give_up_for_now(struct engine *e, struct repair *h)
 	give_up(e, h);
 }
 
-static void check_later(struct engine *e, struct repair *h)
-{
-	h->state = REPAIR_LATER;
-	h->uid = (struct ballot){0};
-	h->tries = 0;
-	h->rival = false;
-	again_at(e, h, e->now.slow_ns + e->attempt_ns / LATER_PARTS);
-}
-
 void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 {
 	if (e->cfg.n_masters == 1 || master_lingers(e))
@@ -161,21 +153,25 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 	struct repair *h = repair_of(e, hash);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
 	if (h != NULL)
-		h->again |= h->state == REPAIR_WAIT || h->state == REPAIR_ASK;
+		h->again |= h->state != REPAIR_LATER;
 	if (h != NULL && (h->state != REPAIR_LATER || h->due_ns <= due_ns))
 		return;
 	if (h == NULL)
 		h = repair_new(e, hash, key);
-	if (h != NULL)
-		check_later(e, h);
+	if (h == NULL)
+		return;
+	h->state = REPAIR_LATER;
+	h->uid = (struct ballot){0};
+	h->tries = 0;
+	h->rival = false;
+	again_at(e, h, due_ns);
 }
 
 void repair_released(struct engine *e, uint64_t hash, struct ballot uid)
 {
 	struct repair *h = repair_of(e, hash);
-	if (h != NULL && uid.n >= h->uid.n &&
-		(h->state == REPAIR_CHECK || (h->state == REPAIR_LATER && h->rival)))
-		check_later(e, h);
+	if (h != NULL && uid.n > h->released_n)
+		h->released_n = uid.n;
 }
 
 void repair_hinted(struct engine *e, uint64_t hash, struct bytes key)
@@ -200,6 +196,10 @@ static void wait_for_rival(struct engine *e, struct repair *h)
 /* From here on this key has no vote of ours. */
 static void stop_voting(struct engine *e, struct repair *h)
 {
+	if (h->uid.n <= h->released_n) {
+		give_up(e, h);
+		return;
+	}
 	uint32_t ref = lease_find(e, h->hash, repair_key(e, h));
 	if (!slot_votes(e, slot_of(e, h->hash))) {
 		ref = 0;
@@ -230,6 +230,13 @@ bool repair_is_of(const struct engine *e, uint64_t hash, struct ballot uid)
 	const struct repair *h = repair_of(e, hash);
 	CHECK(h != NULL);
 	return ballot_eq(h->uid, uid);
+}
+
+bool repair_is_before(const struct engine *e, uint64_t hash, uint64_t n)
+{
+	const struct repair *h = repair_of(e, hash);
+	CHECK(h != NULL);
+	return h->uid.n < n;
 }
 
 void repair_rival_gone(struct engine *e, uint64_t hash)

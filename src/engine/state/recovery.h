@@ -92,6 +92,7 @@ struct repair {
 	struct wheel_link wheel; /* must be first */
 	uint64_t due_ns;         /* slow clock */
 	uint64_t end_ns;         /* ASK: the latest end that was reported */
+	uint64_t released_n;     /* of the latest instance whose RELEASE has come meanwhile */
 	uint64_t hash;
 	struct ballot uid;
 	uint32_t block; /* the key, arena */
@@ -100,7 +101,7 @@ struct repair {
 	uint16_t key_bytes;
 	uint16_t asked, answered;
 	uint8_t state;
-	bool again;      /* WAIT, ASK: another lock was granted meanwhile */
+	bool again;      /* another lock may have been granted since it asked */
 	uint8_t reports; /* CHECK */
 	uint8_t tries;   /* CHECK */
 	bool unsaid;     /* CHECK: a master could not report */

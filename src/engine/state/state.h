@@ -166,7 +166,7 @@ static inline unsigned count_bits(uint16_t mask)
 	return n;
 }
 
-/* This node is to stop, and the other masters can grant locks without it. */
+/* This node is to stop, and has links to a majority of masters without itself. */
 static inline bool master_lingers(const struct engine *e)
 {
 	return e->stopping && count_bits(e->masters.links_up) >= e->masters.majority;
