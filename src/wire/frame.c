@@ -342,7 +342,7 @@ int msg_decode(const uint8_t *p, size_t len, struct msg *ret, size_t *ret_used)
 	size_t msg_bytes = get_u16(p);
 	unsigned has = get_u16(p + 8);
 	struct msg *m = ret;
-	*m = (struct msg){0};
+	msg_clear(m);
 	m->type = p[2];
 	m->verdict = p[3];
 	m->flags = p[4];

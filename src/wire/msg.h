@@ -4,6 +4,8 @@
  * Views (struct bytes) point into memory of whoever made the message. */
 #pragma once
 
+#include <string.h>
+
 #include "base/bytes.h"
 
 /* A lock attempt is named by its ballot: n microseconds since 2020 from a hybrid clock, never
@@ -146,3 +148,15 @@ struct msg {
 	struct bytes value;
 	struct bytes name; /* client name */
 };
+
+/* Zero a message on the hot path. The compiler makes a loop of one long memset, and plain stores of
+ * short ones. */
+static inline void msg_clear(struct msg *m)
+{
+	enum { PIECE_BYTES = 64, REST_AT = 2 * PIECE_BYTES };
+	_Static_assert(sizeof *m > REST_AT, "three pieces");
+	uint8_t *p = (uint8_t *)m;
+	memset(p, 0, PIECE_BYTES);
+	memset(p + PIECE_BYTES, 0, PIECE_BYTES);
+	memset(p + REST_AT, 0, sizeof *m - REST_AT);
+}

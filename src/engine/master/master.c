@@ -388,8 +388,11 @@ static bool on_read(
 bool master_handle(struct engine *e, uint64_t hash, const struct msg *m, struct msg *reply)
 {
 	CHECK_SLOW(m->type != MSG_REPLY && m->type != MSG_CONFIRM && m->type != MSG_QUERY);
-	*reply = (struct msg){
-		.type = MSG_REPLY, .req_type = m->type, .slot = m->slot, .req = m->req};
+	msg_clear(reply);
+	reply->type = MSG_REPLY;
+	reply->req_type = m->type;
+	reply->slot = m->slot;
+	reply->req = m->req;
 	ballot_merge(e, m->uid.n);
 	ballot_merge(e, m->b.n);
 	/* The n of EXTEND is what a client calls its token: no ballot that anybody made. */
