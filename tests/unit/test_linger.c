@@ -32,21 +32,6 @@ static void linger(struct fixture *f, unsigned id)
 	}
 }
 
-static void winner_of_a_race_outlives_a_stop(void **state)
-{
-	(void)state;
-	for (unsigned masters = 3; masters <= 5; masters++) {
-		struct fixture *f = fixture_new(masters, fixture_one_slot);
-		race(f, "k");
-		fixture_tell_to_stop(f, 2);
-		linger(f, 2);
-		fixture_crash(f, 2);
-		uint64_t tag = fixture_extend(f, 1, "k", "winner", LEASE_MS);
-		assert_int_equal(fixture_outcome(f, tag), OUT_OK);
-		fixture_free(f);
-	}
-}
-
 static void assert_outlives_the_stop_of_master_2(struct fixture *f, const char *value)
 {
 	fixture_tell_to_stop(f, 2);
@@ -54,6 +39,16 @@ static void assert_outlives_the_stop_of_master_2(struct fixture *f, const char *
 	fixture_crash(f, 2);
 	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "k", value, LEASE_MS)), OUT_OK);
 	fixture_free(f);
+}
+
+static void winner_of_a_race_outlives_a_stop(void **state)
+{
+	(void)state;
+	for (unsigned masters = 3; masters <= 5; masters++) {
+		struct fixture *f = fixture_new(masters, fixture_one_slot);
+		race(f, "k");
+		assert_outlives_the_stop_of_master_2(f, "winner");
+	}
 }
 
 /* Master 3 asks about a lock that is over, and misses the next one before the last answer comes. */
@@ -102,6 +97,29 @@ static void replica_follows_another_master(void **state)
 	fixture_lock_ok(f, 2, "after", "v", LEASE_MS);
 	fixture_run_ms(f, SHORT_MS);
 	fixture_assert_copy(f, 4, "after", "v");
+	fixture_free(f);
+}
+
+static bool note_verdict(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	if (from == 1 && to == 4 && m->req_type == MSG_SYNC)
+		*(uint8_t *)f->lose_arg = m->verdict;
+	return false;
+}
+
+static void replica_copies_no_slot_from_it(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, with_a_replica);
+	const struct msg page = {.type = MSG_SYNC, .flags = MSG_COPY, .req = 1};
+	uint8_t verdict = 0;
+	f->lose = note_verdict;
+	f->lose_arg = &verdict;
+	fixture_msg(f, 4, 1, page);
+	assert_int_equal(verdict, VERDICT_SYNC);
+	fixture_tell_to_stop(f, 1);
+	fixture_msg(f, 4, 1, page);
+	assert_int_equal(verdict, VERDICT_RESYNC);
 	fixture_free(f);
 }
 
@@ -188,6 +206,7 @@ int main(void)
 		cmocka_unit_test(lock_missed_during_a_question_is_repaired),
 		cmocka_unit_test(later_grant_ends_the_repair_before_it),
 		cmocka_unit_test(replica_follows_another_master),
+		cmocka_unit_test(replica_copies_no_slot_from_it),
 		cmocka_unit_test(later_locks_do_without_it),
 		cmocka_unit_test(holders_extend_and_release_meanwhile),
 		cmocka_unit_test(old_locks_hold_up_no_stop),
