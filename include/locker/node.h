@@ -90,7 +90,8 @@ LOCKER_API enum locker_outcome locker_node_start(
 
 /* Has it locks of its own to answer from? True for a master that votes, and for a replica with a
  * whole copy. A master that has just been started waits first, as `lockerd --help` tells; commands
- * that need a majority may succeed meanwhile, and fail while too few others are there. */
+ * that need a majority may succeed meanwhile, and fail while too few others are there. False once
+ * the node has begun to stop. */
 LOCKER_API bool locker_node_ready(struct locker_node *node);
 
 /* Where clients reach it, "127.0.0.1:7401", or "none": at most @bytes with the NUL. With `listen

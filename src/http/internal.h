@@ -24,7 +24,7 @@ struct http {
 	pthread_t thread;
 	_Atomic bool stop;
 	_Atomic bool listens; /* the thread has the address */
-	bool node_ran;        /* the node has answered once */
+	bool node_ran;        /* the node has answered once, or stops */
 	struct list open;     /* server.c: struct connection */
 	struct list waiting;  /* requests.c: struct request */
 };

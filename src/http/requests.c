@@ -122,7 +122,7 @@ enum MHD_Result request_received(void *arg, struct MHD_Connection *connection, c
 		suspend(h, rq);
 		return MHD_YES;
 	}
-	h->node_ran |= result == COLLECT_DONE;
+	h->node_ran |= result == COLLECT_DONE || node_stops(h->node);
 	return rq->route->answer(h, rq, result, &r);
 }
 

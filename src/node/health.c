@@ -34,7 +34,7 @@ void health_note(struct node *n, const struct clocks *now)
 		.for_masters = n->self.first_boot || n->restart.kind == RESTART_KEPT,
 		.slots = told->status == NODE_REPLICA ? told->slots_in_sync : told->slots_voting,
 		.left_s = left_s(told, now)};
-	atomic_store_explicit(&n->ready, h.has_copy != 0, memory_order_release);
+	atomic_store_explicit(&n->ready, h.has_copy != 0 && !n->draining, memory_order_release);
 	atomic_store_explicit(&n->health, h, memory_order_release);
 	(void)atomic_fetch_add_explicit(&n->turns, 1, memory_order_relaxed);
 }

@@ -199,7 +199,7 @@ struct node {
 	struct users users;
 
 	/* control.c */
-	bool draining;
+	_Atomic bool draining; /* any thread may read it */
 	unsigned drained;
 	uint64_t drain_until; /* mclk */
 	bool done, failed_running;

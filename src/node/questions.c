@@ -18,6 +18,12 @@ unsigned node_shards(struct locker_node *node)
 	return n == NULL ? 0 : n->cfg.threads;
 }
 
+bool node_stops(struct locker_node *node)
+{
+	const struct node *n = atomic_load_explicit(&node->open, memory_order_acquire);
+	return n != NULL && n->draining;
+}
+
 int node_ask(struct locker_node *node, unsigned shard, const struct node_question *q,
 	node_answer_fn fn, void *context)
 {
@@ -31,7 +37,7 @@ int node_ask(struct locker_node *node, unsigned shard, const struct node_questio
 		[ABOUT_PULSE] = GUEST_ASKS_PULSE,
 	};
 	struct node *n = atomic_load_explicit(&node->open, memory_order_acquire);
-	if (n == NULL)
+	if (n == NULL || (n->draining && q->about != ABOUT_PULSE))
 		return -ESHUTDOWN;
 	CHECK(q->prefix.len <= KEY_MAX_BYTES);
 	struct guest_question question = {

@@ -31,8 +31,10 @@ typedef void (*node_answer_fn)(void *context, struct bytes reply);
 
 /* How many shards the node has; 0: it does not run yet, or not any more. */
 unsigned node_shards(struct locker_node *node);
+/* Has the node been told to stop, and is not through yet? */
+bool node_stops(struct locker_node *node);
 /* Ask shard number @shard, modulo how many there are. It calls back exactly once. Waits for
- * nothing. -ESHUTDOWN: the node does not run yet, or not any more; -EAGAIN: the shard has not taken
- * earlier queries. Then there is no call. */
+ * nothing. -ESHUTDOWN: the node does not run yet, or not any more, or it stops and this is no
+ * pulse; -EAGAIN: the shard has not taken earlier queries. Then there is no call. */
 int node_ask(struct locker_node *node, unsigned shard, const struct node_question *q,
 	node_answer_fn fn, void *context);

@@ -7,6 +7,7 @@ import os
 import re
 import select
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -263,6 +264,22 @@ class Start(TestCase):
             process.terminate()
             process.communicate(timeout=60)
         self.assertEqual(process.returncode, 0)
+
+    def test_not_ready_while_it_stops(self):
+        """A master with a young lock lingers, here for 17 s. A load balancer is to know at once."""
+        with Cluster(3, start=False, attempt_time=10000) as cluster:
+            give_http(cluster)
+            cluster.start()
+            address = cluster[1].options["http"]
+            with cluster[1].client() as client:
+                self.granted(client.cmd("LOCK", "k", "v", 60000))
+            cluster[1].send_signal(signal.SIGTERM)
+            _, _, text = eventually(lambda: (answer := get(address, "/ready"))[0] == 503 and answer, "it is noticed")
+            self.assertEqual(text, "not ready: this node is stopping\n")
+            self.assertEqual(get(address, "/health")[0], 200)
+            with cluster[2].client() as client:
+                self.granted(client.cmd("RELEASE", "k", "v"))
+            self.assertEqual(cluster[1].wait_exit(), 0)
 
     def test_address_in_use(self):
         with socket.create_server((free_address().split(":")[0], 0)) as taken:
