@@ -62,7 +62,7 @@ struct peer {
 	uint64_t heard_at;  /* 0: never */
 	uint64_t fresh_at;  /* last frame that was not too old, on this thread's link ... */
 	uint64_t fresh_inc; /* ... and whose it was */
-	bool missed;        /* there was none for a while, and the engine has not been told */
+	bool missed;        /* messages may be lost, and the engine has not been told */
 	uint64_t missed_at; /* when it was told last; 0: never */
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];
 	char version[VERSION_MAX_BYTES + 1];
@@ -98,7 +98,7 @@ enum link_news {
 	NEWS_DOWN,
 	NEWS_UP,
 	NEWS_MALFORMED, /* to the owner: what you passed on is no message */
-	NEWS_MISSED,    /* it is heard again after a while, and is the same as before */
+	NEWS_MISSED,    /* messages of it may be lost, and it is the same as before */
 };
 
 struct mail_peer_link {

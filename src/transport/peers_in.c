@@ -152,10 +152,10 @@ static const char *header_wrong(
 	return NULL;
 }
 
-/* A fresh frame has come. Was there none for so long that locks were granted without us? A peer
- * that was away and has another incarnation has granted none. After a pause of our own the first
- * frames are stale, and do not count. An overloaded node is silent for a moment again and again,
- * and a comparison does not help it. */
+/* A fresh frame has come. May locks have been granted or released without us: were messages lost,
+ * or was there no such frame for long? A peer that was away and has another incarnation has granted
+ * none. An overloaded node is silent for a moment again and again, and a comparison does not help
+ * it. */
 static bool has_missed(const struct shard *s, struct peer *peer, uint64_t inc)
 {
 	uint64_t now = s->now.mclk, attempt_ns = (uint64_t)s->cfg.engine.attempt_ms * PPM;
@@ -201,6 +201,7 @@ static const char *frame_in(
 	uint64_t age = age_at_most(now, h->echo_mclk, h->held_ns, s->cfg.engine.drift_ppm);
 	if (h->echo_mclk == 0 || age > s->peers->age_max_ns) {
 		peer->count.stale_frames += h->count != 0;
+		peer->missed |= h->count != 0;
 		return NULL;
 	}
 	if (has_missed(s, peer, pl->inc))

@@ -324,6 +324,42 @@ static void test_peers_notice_that_something_was_missed(void **state)
 	node_fini(&n);
 }
 
+/* Danger: a lock that was granted in a short break is on a bare majority until its holder extends
+ * it, and a restart of one of these masters loses it. */
+static void test_peers_notice_a_short_break(void **state)
+{
+	struct node n;
+	struct raw before, after;
+	node_init(&n, 1, 2);
+	raw_connect(&before, &n, 0, 1);
+	send_with_age(&before, 0);
+	assert_int_equal(missed_events(&n, 0), 0);
+	raw_connect(&after, &n, 0, 1);
+	send_with_age(&after, 0);
+	for (unsigned i = 0; i < 2; i++)
+		assert_int_equal(missed_events(&n, i), 1);
+	node_fini(&n);
+}
+
+/* The same after a pause that is just long enough for messages to become too old. */
+static void test_peers_notice_a_dropped_message(void **state)
+{
+	struct node n;
+	struct raw r;
+	node_init(&n, 1, 1);
+	raw_connect(&r, &n, 0, 1);
+	send_with_age(&r, 0);
+	world_ns += 1000 * MS;
+	send_with_age(&r, 950 * MS); /* a heartbeat */
+	send_with_age(&r, 0);
+	assert_int_equal(missed_events(&n, 0), 0);
+	raw_msg(&r, "k", 0);
+	send_with_age(&r, 950 * MS);
+	send_with_age(&r, 0);
+	assert_int_equal(missed_events(&n, 0), 1);
+	node_fini(&n);
+}
+
 static void test_peers_replace_a_link(void **state)
 {
 	struct node n;
@@ -748,6 +784,8 @@ int main(void)
 		T(test_peers_take_frames_in_pieces),
 		T(test_peers_beat_when_quiet_and_drop_the_silent),
 		T(test_peers_notice_that_something_was_missed),
+		T(test_peers_notice_a_short_break),
+		T(test_peers_notice_a_dropped_message),
 		T(test_peers_replace_a_link),
 		T(test_peers_tell_of_the_first_frame),
 		T(test_peers_refuse_a_link_of_another_thread),
