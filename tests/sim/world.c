@@ -123,6 +123,10 @@ static void dispatch(struct world *w, const struct item *it)
 		if (w->node[it->node].life == it->gen && !w->node[it->node].up)
 			node_start(w, it->node);
 		break;
+	case ITEM_STOP:
+		if (w->node[it->node].life == it->gen && !put_off(w, it, it->node))
+			node_stop(w, it->node);
+		break;
 	case ITEM_CUT:
 		if (w->stream[it->node][it->idx] == it->gen)
 			net_link(w, it->node, it->idx, false);
