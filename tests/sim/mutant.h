@@ -50,6 +50,7 @@ enum mutant {
 	MUTANT_RELEASE_UNKNOWN_EARLY, /* UNKNOWN while it can still land */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
+	MUTANT_RELEASE_SLOW,      /* it is first repeated after T_att */
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
 	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */
@@ -68,10 +69,14 @@ enum mutant {
 	MUTANT_WAITER_STAYS,        /* a watcher whose time is over */
 	MUTANT_TURN_ANY,            /* 2.9: whoever stands at the home is called, in no order */
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
-	MUTANT_TURN_OVERTAKEN,      /* a release is handed on where it is, whoever came before */
-	MUTANT_NEWCOMER_FIRST,      /* a holder that asks again overtakes the woken waiter */
-	MUTANT_STAND_LATE,          /* a late STAND takes the ticket of the next waiter */
-	MUTANT_OWNER_SILENT,        /* a master that has lost its power keeps its queues */
+	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
+	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
+	MUTANT_QUERY_LATE,     /* a promise that is in a client's way is asked about no sooner */
+	MUTANT_OWNER_TRUSTED,  /* a waiter waits for its turn while its master has no lock */
+	MUTANT_TURN_OVERTAKEN, /* a release is handed on where it is, whoever came before */
+	MUTANT_NEWCOMER_FIRST, /* a holder that asks again overtakes the woken waiter */
+	MUTANT_STAND_LATE,     /* a late STAND takes the ticket of the next waiter */
+	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,       /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */

@@ -74,6 +74,14 @@ static struct msg trylock(const struct engine *e, const struct op *op)
 	};
 }
 
+/* The end of the attempt; for a waiter, the next repetition of its TRYLOCK. */
+static uint64_t attempt_due_ns(const struct engine *e, const struct op *op)
+{
+	uint64_t end_ns = op->t0_ns + lock_window_ns(e, op);
+	uint64_t again_ns = op->in_queue ? e->now.fast_ns + round_again_ns(e) : end_ns;
+	return again_ns < end_ns ? again_ns : end_ns;
+}
+
 void lock_attempt(struct engine *e, struct op *op)
 {
 	uint16_t mask = masters_reachable(e, op->slot);
@@ -89,7 +97,7 @@ void lock_attempt(struct engine *e, struct op *op)
 		return;
 	}
 	op->state = OPS_LOCK_TRY;
-	op->called = false;
+	op->called = op->saw_end = false;
 	op->moves = 0;
 	op->attempts += op->attempts < UINT8_MAX;
 	op->t0_ns = e->now.fast_ns;
@@ -98,7 +106,7 @@ void lock_attempt(struct engine *e, struct op *op)
 	struct msg m = trylock(e, op);
 	attempt_begins(e, op);
 	round_begin(e, op, &m, mask);
-	round_self(e, op, &m, op->t0_ns + lock_window_ns(e, op));
+	round_self(e, op, &m, attempt_due_ns(e, op));
 }
 
 /* A master may hear of the end of the lock before only after it has refused this one. Without its
@@ -461,12 +469,27 @@ static void stop_waiting(struct engine *e, struct op *op)
 	give_up(e, op, (enum outcome)op->refusal);
 }
 
+/* A message may be lost, and the key stay free while its waiter sits out the attempt. */
+static void attempt_timer(struct engine *e, struct op *op)
+{
+	uint64_t due_ns = attempt_due_ns(e, op);
+	due_ns = due_ns < op->deadline_ns ? due_ns : op->deadline_ns;
+	unsigned refused = count_refusals(e, op, round_count(e, op, VERDICT_ACK));
+	if (due_ns <= e->now.fast_ns || refused >= e->masters.blocking) {
+		failed(e, op);
+		return;
+	}
+	struct msg m = trylock(e, op);
+	round_repeat(e, op, &m);
+	op_timer(e, op, due_ns);
+}
+
 void lock_timer(struct engine *e, struct op *op)
 {
 	bool waits = op->state == OPS_LOCK_PARKED || op->state == OPS_LOCK_QUEUED;
 	uint64_t end_ns = waits ? lock_wait_until_ns(e, op) : op->deadline_ns;
 	if (op->state == OPS_LOCK_TRY)
-		failed(e, op);
+		attempt_timer(e, op);
 	else if (e->now.fast_ns >= end_ns)
 		stop_waiting(e, op);
 	else if (op->state != OPS_LOCK_PARKED || !ticket_look(e, op))

@@ -2,10 +2,9 @@
  * elsewhere; the guard keeps a concurrent update from being released with the old value. */
 #include "engine/coordinator/coordinator.h"
 
-/* A RELEASE that succeeded is repeated after T_att, and twice more until 1 s and 3 T_att have
- * passed. A master that has heard nothing for longer compares all that it holds (protocol.md 2.8).
- */
-enum { REPEATS_MAX = 3, REPEATED_MS = 1000, REPEATED_ATTEMPTS = 3 };
+/* A RELEASE that succeeded is repeated until 1 s and 3 T_att have passed. A master that has heard
+ * nothing for longer compares all that it holds (protocol.md 2.8). */
+enum { REPEATED_MS = 1000, REPEATED_ATTEMPTS = 3 };
 
 static uint16_t own_bit(const struct engine *e)
 {
@@ -65,6 +64,12 @@ void release_start(struct engine *e, struct op *op)
 		op_prepare(e, op, GOAL_RELEASE);
 }
 
+static uint64_t next_repeat_ns(const struct engine *e)
+{
+	uint64_t again_ns = round_again_ns(e);
+	return e->now.fast_ns + (again_ns < e->landed_ns ? again_ns : e->landed_ns);
+}
+
 void release_send(
 	struct engine *e, struct op *op, struct ballot uid, struct version guard, uint64_t base_op)
 {
@@ -88,7 +93,7 @@ void release_send(
 	struct msg m = {.type = MSG_RELEASE, .uid = uid, .b = guard, .op_id = op->op_id};
 	round_begin(e, op, &m, masters_reachable(e, op->slot));
 	ticket_hand_over(e, op->hash, m.key);
-	round_self(e, op, &m, op->t0_ns + e->landed_ns);
+	round_self(e, op, &m, next_repeat_ns(e));
 }
 
 /* The guard of a master that is promised to a rival stands against the RELEASE, but with a majority
@@ -141,9 +146,10 @@ static uint16_t to_be_told(const struct engine *e, const struct op *op)
 	return mask & (uint16_t)~own_bit(e);
 }
 
-/* A master that has missed the release keeps its copy of the lock. If another one restarts and
- * learns of that copy, the two refuse the free key until the lease would have ended. The majority
- * has sealed this grant, so nobody can take it up again, and a late RELEASE does no harm. */
+/* A master that has missed the release keeps its copy of the lock, and as queue owner wakes nobody.
+ * If another one restarts and learns of that copy, the two refuse the free key until the lease
+ * would have ended. The majority has sealed this grant, so nobody can take it up again, and a late
+ * RELEASE does no harm. */
 void release_repeat(struct engine *e, struct op *op)
 {
 	CHECK_SLOW(op->state == OPS_RELEASED);
@@ -151,19 +157,12 @@ void release_repeat(struct engine *e, struct op *op)
 		op_free(e, op);
 		return;
 	}
-	bool last = ++op->attempts == REPEATS_MAX;
-	struct msg m = {.type = MSG_RELEASE,
-		.slot = op->slot,
-		.key = op_key(e, op),
-		.uid = op->uid,
-		.op_id = op->op_id,
-		.req = last ? 0 : (uint64_t)op->round << 32 | (op->index + 1)};
-	send_masters(e, op->asked, &m);
-	if (last)
+	struct msg m = {.type = MSG_RELEASE, .uid = op->uid, .op_id = op->op_id};
+	round_repeat(e, op, &m);
+	if (e->now.fast_ns - op->t0_ns >= repeated_ns(e))
 		op_free(e, op);
 	else
-		op_timer(e, op,
-			e->now.fast_ns + (repeated_ns(e) - e->attempt_ns) / (REPEATS_MAX - 1));
+		op_timer(e, op, e->now.fast_ns + round_again_ns(e));
 }
 
 /* Who has refused it, or does not vote yet, is told again. */
@@ -205,7 +204,6 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	}
 	round_reset(e, op);
 	op->asked = left;
-	op->attempts = 0;         /* LAG has counted those of its lock */
 	op->state = OPS_RELEASED; /* the timer of the round runs on */
 	e->ops.n_released++;
 }

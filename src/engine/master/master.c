@@ -72,6 +72,14 @@ static bool on_blocked(
 	return true;
 }
 
+/* A promise that has outlived its attempt keeps a client from the key: its ABORT may be lost. */
+static void ask_if_overdue(struct engine *e, uint32_t ref)
+{
+	const struct lease *l = lease_at(e, ref);
+	if ((l->flags & LEASE_UNCONFIRMED) && lease_held_ns(l, &e->now) >= e->attempt_ns)
+		promise_ask(e, ref);
+}
+
 static bool on_trylock(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -94,6 +102,7 @@ static bool on_trylock(
 		lease_raise_maxn(e, ref, m->uid.n);
 		reply->verdict = VERDICT_HELD;
 		tell_instance(e, lease_at(e, ref), reply);
+		ask_if_overdue(e, ref);
 		return ballot_cover(e, m->uid.n);
 	}
 	if (master_lingers(e)) {

@@ -78,6 +78,8 @@ uint64_t silence_next_ns(const struct engine *e);
  * which asks the local master and sets the timer. That answer may free the operation. */
 void round_begin(struct engine *e, struct op *op, struct msg *m, uint16_t mask);
 void round_self(struct engine *e, struct op *op, const struct msg *m, uint64_t due_fast_ns);
+/* Send the request of this round to the other masters that have not answered it. */
+void round_repeat(struct engine *e, const struct op *op, struct msg *m);
 void round_answer(struct engine *e, unsigned from_index, const struct msg *m);
 /* A majority has answered. Give the other masters two round trips more. */
 void round_wait(struct engine *e, struct op *op);
@@ -86,6 +88,10 @@ void round_wait(struct engine *e, struct op *op);
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask);
 /* True: all have answered, and masters that could not vote may do so in a moment. */
 bool round_is_early(const struct engine *e, const struct op *op);
+/* T_again: what a waiter depends on is sent again after so long without an answer. */
+uint64_t round_again_ns(const struct engine *e);
+/* The same where no round trip has to fit in. */
+uint64_t again_least_ns(const struct engine *e);
 /* Do answers still count? */
 bool round_in_window(const struct engine *e, const struct op *op);
 void round_rtt(struct engine *e, const struct op *op);

@@ -3,6 +3,26 @@
 
 #include "engine/operation/operation.h"
 
+enum {
+	AGAIN_MS = 100,
+	AGAIN_BUSY_US =
+		10, /* more for each round and key: repetitions stay a small part of the work */
+	AGAIN_RTTS = 4,
+};
+
+uint64_t again_least_ns(const struct engine *e)
+{
+	uint64_t rounds = e->ops.used - e->queues.n_waiters - e->queues.n_observers;
+	uint64_t keys = (uint64_t)e->queues.map.count + e->tickets.used;
+	return AGAIN_MS * NS_PER_MS + (rounds + keys) * AGAIN_BUSY_US * 1000;
+}
+
+uint64_t round_again_ns(const struct engine *e)
+{
+	uint64_t least_ns = again_least_ns(e), rtts_ns = AGAIN_RTTS * e->rtt_ns;
+	return least_ns > rtts_ns ? least_ns : rtts_ns;
+}
+
 void round_wait(struct engine *e, struct op *op)
 {
 	/* Short of T_prom together with what follows, or rivals take turns in vain. */
@@ -26,6 +46,14 @@ bool round_is_early(const struct engine *e, const struct op *op)
 	return learns && round_outstanding(op) == 0 && e->now.fast_ns < op->deadline_ns;
 }
 
+static void send_request(struct engine *e, const struct op *op, struct msg *m, uint16_t mask)
+{
+	m->slot = op->slot;
+	m->key = op_key(e, op);
+	m->req = (uint64_t)op->round << 32 | (op->index + 1); /* 0 would mean: no reply wanted */
+	send_masters(e, mask, m);
+}
+
 void round_begin(struct engine *e, struct op *op, struct msg *m, uint16_t mask)
 {
 	round_reset(e, op);
@@ -33,10 +61,12 @@ void round_begin(struct engine *e, struct op *op, struct msg *m, uint16_t mask)
 	op->config = e->masters.configs;
 	op->asked = mask;
 	op->sent = true;
-	m->slot = op->slot;
-	m->key = op_key(e, op);
-	m->req = (uint64_t)op->round << 32 | (op->index + 1); /* 0 would mean: no reply wanted */
-	send_masters(e, mask, m);
+	send_request(e, op, m, mask);
+}
+
+void round_repeat(struct engine *e, const struct op *op, struct msg *m)
+{
+	send_request(e, op, m, op->asked & (uint16_t)~op->answered);
 }
 
 /* Beside the verdict. False: no room. */

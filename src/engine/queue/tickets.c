@@ -15,10 +15,8 @@ enum {
 	 * wakes the next waiter: after twice this time at first, then after twice that, ... */
 	AGAIN_MS = 1,
 	AGAIN_SHIFT_MAX = 10,
-	AGAIN_MOST_MS = 100,    /* ... and at most after this, */
-	AGAIN_MOST_KEY_US = 10, /* and so much more for each key that is waited for */
-	LOOK_MS = 50,           /* after the end of a lock: does this master have the next one? */
-	SWEEP = 64,             /* looked at in one step */
+	LOOK_MS = 50, /* after the end of a lock: does this master have the next one? */
+	SWEEP = 64,   /* looked at in one step */
 };
 
 static struct ticket *ticket_at(const struct engine *e, uint32_t ref)
@@ -110,8 +108,7 @@ static void ticket_free(struct engine *e, struct ticket *t)
 
 uint64_t ticket_pause_ns(const struct engine *e, uint8_t *tries)
 {
-	uint64_t keys = (uint64_t)e->queues.map.count + e->tickets.used;
-	uint64_t most_ns = AGAIN_MOST_MS * NS_PER_MS + keys * AGAIN_MOST_KEY_US * 1000;
+	uint64_t most_ns = again_least_ns(e);
 	*tries = (uint8_t)(*tries + (*tries < AGAIN_SHIFT_MAX));
 	uint64_t ns = AGAIN_MS * NS_PER_MS << *tries;
 	return ns < most_ns ? ns : most_ns;
@@ -224,7 +221,8 @@ static bool may_be_free(struct engine *e, uint64_t hash, struct bytes key)
 	if (ref == 0 || !lease_is_live(lease_at(e, ref)) || !slot_votes(e, slot_of(e, hash)))
 		return true;
 	const struct lease *l = lease_at(e, ref);
-	return !lease_is_visible(l) && lease_held_ns(l, &e->now) >= e->attempt_ns;
+	uint64_t age_ns = lease_held_ns(l, &e->now);
+	return !lease_is_visible(l) && (age_ns >= e->attempt_ns || age_ns >= round_again_ns(e));
 }
 
 void ticket_expect_next(struct engine *e, struct op *op)
@@ -346,10 +344,10 @@ static void ticket_due(struct engine *e, struct ticket *t)
 	} else if (e->now.slow_ns >= t->end_ns) {
 		leave(e, t);
 	} else if (t->state == TICKET_WOKEN) {
-		/* It does not come: the next one may. */
+		/* It does not come: the next one may. Or its TURN was lost. */
 		t->state = TICKET_PASSED;
 		e->tickets.mute[t->node] = true;
-		due_at(e, t, e->now.slow_ns + e->attempt_ns);
+		due_at(e, t, t->woken_ns + again_least_ns(e) + NS_PER_MS);
 		ticket_wake_next(e, t->hash, ticket_key(e, t));
 	} else {
 		/* Lower tickets are woken first, and this one if they do not try. */

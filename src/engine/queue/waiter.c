@@ -5,8 +5,8 @@
 enum {
 	/* With a ticket a waiter tries by itself after this, without one after POLL_MS. */
 	TICKET_LOOK_MS = 10000,
-	ASK_AGAIN_MS = 50,  /* STAND without an answer is repeated after this, or ... */
-	ASK_AGAIN_RTTS = 4, /* ... so many round trips, then after twice that, ... */
+	ASK_AGAIN_MS = 50,  /* STAND without an answer is first repeated after this, or ... */
+	ASK_AGAIN_RTTS = 4, /* ... so many round trips */
 	MOVES_MAX = 3,      /* where masters fall silent and speak again */
 };
 
@@ -21,12 +21,28 @@ static bool is_untried(const struct op *op)
 	return op->yields && !op->sent;
 }
 
+/* Where the lock has ended at this node, the queue owner may have missed that. The waiter leaves it
+ * the time to wake a second node, if the first one does not come. */
+static void wait_for_turn(struct engine *e, struct op *op)
+{
+	uint64_t due_ns = op->saw_end ? e->now.fast_ns + round_again_ns(e) * 3 / 2 : UINT64_MAX;
+	uint64_t until_ns = lock_wait_until_ns(e, op);
+	due_ns = due_ns < op->try_ns ? due_ns : op->try_ns;
+	op_timer(e, op, due_ns < until_ns ? due_ns : until_ns);
+}
+
 static void look_at_last(struct engine *e, struct op *op)
 {
 	uint64_t look_ns = (is_untried(op) ? YIELD_MS : TICKET_LOOK_MS) * NS_PER_MS;
-	uint64_t due_ns = e->now.fast_ns + look_ns + prng_below(&e->prng, look_ns / 4);
-	uint64_t until_ns = lock_wait_until_ns(e, op);
-	op_timer(e, op, due_ns < until_ns ? due_ns : until_ns);
+	op->try_ns = e->now.fast_ns + look_ns + prng_below(&e->prng, look_ns / 4);
+	wait_for_turn(e, op);
+}
+
+void ticket_note_key(struct engine *e, struct op *head, bool ended)
+{
+	head->saw_end = ended;
+	if (head->state == OPS_LOCK_PARKED && head->has_ticket)
+		wait_for_turn(e, head);
 }
 
 static void look_as_owner(struct engine *e, struct op *op)
@@ -43,10 +59,8 @@ static void look_as_owner(struct engine *e, struct op *op)
 }
 
 /* Until the waiter would try by itself anyway. */
-static void ask_again_later(struct engine *e, struct op *op)
+static void ask_again_after(struct engine *e, struct op *op, uint64_t again_ns)
 {
-	uint64_t again_ns = ASK_AGAIN_MS * NS_PER_MS, rtts_ns = ASK_AGAIN_RTTS * e->rtt_ns;
-	again_ns = (again_ns > rtts_ns ? again_ns : rtts_ns) << op->looks;
 	op->looking = e->now.fast_ns + again_ns < op->try_ns;
 	op_timer(e, op, op->looking ? e->now.fast_ns + again_ns : op->try_ns);
 }
@@ -70,8 +84,7 @@ bool ticket_look(struct engine *e, struct op *op)
 	op->looking = false;
 	if (op->owner != e->cfg.self) {
 		/* The message was lost, or its answer. */
-		op->looks++;
-		ask_again_later(e, op);
+		ask_again_after(e, op, round_again_ns(e));
 		stand(e, op);
 		return true;
 	}
@@ -86,6 +99,7 @@ void ticket_ask(struct engine *e, struct op *op)
 	CHECK_SLOW(op->state == OPS_LOCK_PARKED);
 	uint64_t until_ns = lock_wait_until_ns(e, op);
 	unsigned owner = ticket_owner(e, op);
+	op->has_ticket = false;
 	if (e->now.fast_ns >= until_ns)
 		return; /* it leaves in a moment, and gives its ticket back */
 	op->owner = 0;
@@ -98,9 +112,9 @@ void ticket_ask(struct engine *e, struct op *op)
 		look_as_owner(e, op);
 		return;
 	}
-	op->looks = 0;
 	op->try_ns = op->timer_ns;
-	ask_again_later(e, op);
+	uint64_t first_ns = ASK_AGAIN_MS * NS_PER_MS, rtts_ns = ASK_AGAIN_RTTS * e->rtt_ns;
+	ask_again_after(e, op, first_ns > rtts_ns ? first_ns : rtts_ns);
 	stand(e, op);
 }
 
@@ -163,6 +177,7 @@ void ticket_taken(struct engine *e, const struct msg *m)
 	/* Without room for a ticket the waiter tries by itself. */
 	op->looking = false;
 	if (m->verdict == VERDICT_ACK) {
+		op->has_ticket = true;
 		look_at_last(e, op);
 		op_queue(e, op)->first_until = m->n;
 	} else {

@@ -15,6 +15,13 @@ static void run_watchers(struct engine *e, const struct queue *l, enum op_kind k
 	}
 }
 
+static void tell_waiters(struct engine *e, const struct queue *l, enum op_kind waited_for)
+{
+	if (l->lock_head != 0)
+		ticket_note_key(e, op_at(e, l->lock_head - 1), waited_for == OP_WAITRELEASE);
+	run_watchers(e, l, waited_for);
+}
+
 void queue_key_ended(struct engine *e, uint64_t hash, struct bytes key)
 {
 	if (e->queues.map.count + e->tickets.used == 0)
@@ -22,7 +29,7 @@ void queue_key_ended(struct engine *e, uint64_t hash, struct bytes key)
 	queue_wake_first(e, hash, key, true);
 	const struct queue *l = queue_find(e, hash, key);
 	if (l != NULL)
-		run_watchers(e, l, OP_WAITRELEASE);
+		tell_waiters(e, l, OP_WAITRELEASE);
 }
 
 void queue_key_missed(struct engine *e, uint64_t hash, struct bytes key)
@@ -35,7 +42,7 @@ void queue_key_held(struct engine *e, uint64_t hash, struct bytes key)
 {
 	struct queue *l = queue_find(e, hash, key);
 	if (l != NULL)
-		run_watchers(e, l, OP_WAITFOR);
+		tell_waiters(e, l, OP_WAITFOR);
 }
 
 static bool held_here(struct engine *e, const struct op *op, struct lease **ret)

@@ -68,7 +68,7 @@ struct op {
 	uint8_t kind, asked_kind; /* enum op_kind; what it does, what its client asked for */
 	uint8_t goal;
 	uint8_t accept;
-	uint8_t attempts; /* LOCK: in a row without parking; RELEASED: how often it was repeated */
+	uint8_t attempts; /* LOCK: in a row without parking */
 	uint16_t slot;
 	uint16_t asked, answered; /* bit per master index */
 	uint16_t told;            /* those whose struct answer says something */
@@ -92,8 +92,10 @@ struct op {
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
 	bool in_run, renews, polled,
 		called; /* called: LOCK WAIT was woken during its attempt, and tries once more */
-	bool handed;    /* LOCK WAIT: woken to send its attempt right behind the RELEASE */
-	uint8_t heard;  /* LOCK, READ: how many masters answered the round that failed last */
+	bool saw_end; /* LOCK WAIT: since its last attempt a lock has ended here, and none begun */
+	bool has_ticket;     /* LOCK WAIT, parked: another node has acknowledged it */
+	bool handed;         /* LOCK WAIT: woken to send its attempt right behind the RELEASE */
+	uint8_t heard;       /* LOCK, READ: how many masters answered the round that failed last */
 	uint8_t quorum_seen; /* votes of the round that counted */
 	uint8_t refusal;     /* LOCK: best explanation so far, enum outcome */
 	uint32_t ttl_ms;
@@ -124,17 +126,15 @@ struct op {
 	uint8_t adopted;    /* LOCK_ADOPTED: how that EXTEND has ended, enum outcome */
 	uint8_t owner;      /* LOCK WAIT: the queue owner that it has asked for a ticket; 0: none */
 	uint8_t owner_lost; /* tickets.lost of that node when it did */
-	/* LOCK WAIT. Where this node is the queue owner: as ticket.tries. Else: how often it has
-	 * asked for a ticket. */
-	uint8_t looks;
-	uint8_t moves;    /* LOCK WAIT: to another queue owner, since its last attempt */
-	bool yields;      /* LOCK WAIT: it has taken a ticket before its first attempt */
-	bool looking;     /* the timer is for that, and not for an attempt; ... */
-	uint8_t seen;     /* OBSERVE: what it was told last; of a lease uid, and b of the value */
-	uint64_t try_ns;  /* ... that is due then, fast clock, unless the queue owner answers */
-	uint64_t end_ns;  /* OBSERVE: when that lease was to end, once it is over; slow clock */
-	uint64_t held_ns; /* RELEASE: how long the lease had been held when it was found; 0: not
-			   * known */
+	uint8_t looks;      /* LOCK WAIT, where this node is the queue owner: as ticket.tries */
+	uint8_t moves;      /* LOCK WAIT: to another queue owner, since its last attempt */
+	bool yields;        /* LOCK WAIT: it has taken a ticket before its first attempt */
+	bool looking;       /* the timer is for that, and not for an attempt; ... */
+	uint8_t seen;       /* OBSERVE: what it was told last; of a lease uid, and b of the value */
+	uint64_t try_ns;    /* ... that is due then, fast clock */
+	uint64_t end_ns;    /* OBSERVE: when that lease was to end, once it is over; slow clock */
+	uint64_t held_ns;   /* RELEASE: how long the lease had been held when it was found; 0: not
+			     * known */
 	/* From here on nothing is cleared for a new operation. */
 	uint8_t text[OP_TEXT_BYTES];
 };

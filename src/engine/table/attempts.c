@@ -60,10 +60,10 @@ static bool attempt_runs(const struct engine *e, uint64_t n)
  * and will be told. */
 bool attempt_answer(const struct engine *e, const struct msg *m, struct msg *ret)
 {
-	if (m->uid.cid != e->cfg.cid || attempt_runs(e, m->uid.n))
-		return false;
 	/* What was neither aborted nor runs was granted (protocol.md 2.11). */
 	bool aborted = aborted_find(e, m->uid.n) != NULL;
+	if (m->uid.cid != e->cfg.cid || (!aborted && attempt_runs(e, m->uid.n)))
+		return false;
 	*ret = (struct msg){
 		.type = aborted ? MSG_ABORT : MSG_CONFIRM,
 		.flags = aborted ? 0 : MSG_ANSWER,

@@ -14,6 +14,7 @@ static const struct {
 	[DEAF] = {"deaf", "the link loses it and all that follows for one attempt-time"},
 	[MUTED] = {"muted", "the link loses all of its kind for 2.25 attempt-times"},
 	[OLD] = {"old", "it arrives too old: only a broken rule accepts it"},
+	[RESET] = {"reset", "its link breaks, and is made again after two round trips"},
 	[CRASH] = {"crash", "the node loses its memory and starts again at once"},
 	[GONE] = {"gone", "the node ends and starts again after the script"},
 	[STOP] = {"stop", "the node stops in good order and starts again at once"},
@@ -137,6 +138,14 @@ static bool is_muted(const struct world *w, unsigned kind, unsigned from, unsign
 	return false;
 }
 
+/* The nodes hear of it after the step that may be under way. */
+void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns)
+{
+	w->cut[a][b] = w->cut[b][a] = true;
+	world_push(w, w->now, ITEM_CUT, a, b, w->stream[a][b]);
+	world_push(w, w->now + ns, ITEM_MEND, a, b, 0);
+}
+
 static struct fate strike(struct world *w, unsigned kind, unsigned from, unsigned to)
 {
 	unsigned far = run.scenario != NULL ? run.scenario->far : 0;
@@ -176,8 +185,14 @@ static struct fate strike(struct world *w, unsigned kind, unsigned from, unsigne
 		w->cut[from][to] = true;
 		world_push(w, w->now + attempt, ITEM_MEND, from, to, 0);
 		break;
+	case RESET:
+		f.copies = 0;
+		lasts = 4 * delay;
+		fault_break_link(w, from, to, lasts);
+		break;
 	default: /* LOST */
 		f.copies = 0;
+		lasts = SHORT_ATTEMPT_MS * MS;
 		break;
 	}
 	trouble_lasts(run.striking, lasts);

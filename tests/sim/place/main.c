@@ -28,6 +28,7 @@ static const char help[] =
 	"  --seconds S          of processor time for each scenario (no limit)\n"
 	"  --progress           say how far it is, after each second of processor time\n"
 	"  --first              stop at the first violation\n"
+	"  --all                print each violation, not only the first of its kind\n"
 	"  --mutant NAME        break this rule, or NAME+NAME: these\n"
 	"  --list               scenarios, faults and what they do\n"
 	"\n"
@@ -280,7 +281,7 @@ static void parse(struct arguments *a, int argc, char **argv)
 		{"whole", 0, NULL, 'w'}, {"first", 0, NULL, '1'}, {"progress", 0, NULL, 'P'},
 		{"mutant", 1, NULL, 'm'}, {"faults", 1, NULL, 'f'}, {"trace", 0, NULL, 't'},
 		{"points", 0, NULL, 'p'}, {"table", 1, NULL, 'T'}, {"list", 0, NULL, 'l'},
-		{"help", 0, NULL, 'h'}, {0}};
+		{"all", 0, NULL, 'A'}, {"help", 0, NULL, 'h'}, {0}};
 	int c;
 	*a = (struct arguments){.search = {.depth = 1,
 					.masters = 3,
@@ -308,6 +309,8 @@ static void parse(struct arguments *a, int argc, char **argv)
 			a->search.whole = true;
 		else if (c == '1')
 			a->search.first_only = true;
+		else if (c == 'A')
+			a->search.prints_all = true;
 		else if (c == 'P')
 			a->search.progress = true;
 		else if (c == 'm')

@@ -51,6 +51,7 @@ enum fault_kind {
 	DEAF,  /* it is lost, and so is all that follows on this link for one attempt-time */
 	MUTED, /* it is lost, and so is all of its kind on this link for 2.25 attempt-times */
 	OLD,   /* it arrives when it is too old: only a broken rule accepts it */
+	RESET, /* its link breaks, with all that is under way, and is made again at once */
 	/* to a node that has handled an event */
 	CRASH,     /* the node loses its memory and starts again at once */
 	GONE,      /* the node ends, and does not start again before the end of the script */
@@ -94,6 +95,8 @@ struct fate fault_letter(struct world *w, unsigned from, unsigned to, const stru
 void fault_stepped(struct world *w, unsigned id, const struct event *ev);
 /* No message reaches the node for so long, nor any of its messages another one if @both_ways. */
 void fault_cut_off(struct world *w, unsigned id, bool both_ways, uint64_t ns);
+/* The link between two nodes breaks, and is made again later. */
+void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns);
 /* The links of the node break, and are made again later. */
 void fault_unlink(struct world *w, unsigned id, uint64_t ns);
 
@@ -125,6 +128,7 @@ enum deed {
 	ISOLATE,  /* no message to or from the node for `ttl` */
 	UNPOWER,  /* the same, and the others are to do without it after one attempt-time */
 	UNLINK,   /* the links of the nodes in `leaves` break, and are made again after `ttl` */
+	SEVER,    /* the same for the links between the node and those; the others do without */
 	WALL,     /* the wall clock of the node is set forward by `ttl` seconds */
 };
 
@@ -143,6 +147,10 @@ struct act {
 	uint8_t joins, leaves, replicas; /* a bit per node */
 };
 
+/* Most scripts have this attempt-time. What takes one or two of them then passes for quick, so some
+ * have that of a server. */
+enum { SHORT_ATTEMPT_MS = 50, SERVER_ATTEMPT_MS = 1000 };
+
 struct scenario {
 	const char *name, *story;
 	uint16_t ms;        /* length of the script */
@@ -158,6 +166,7 @@ struct scenario {
 	uint32_t without; /* a bit per fault_kind that is not placed: too few masters would be left
 			   * that know the lock */
 	bool unslewed;    /* BOOTTIME runs like RAW; else it differs by 5 % */
+	uint16_t attempt_ms;            /* 0: SHORT_ATTEMPT_MS */
 	uint16_t max_lease_ms;          /* 0: 400 */
 	int8_t behind_s[NODES_MAX + 1]; /* by node: its wall clock is behind by so much */
 	const struct act *acts;

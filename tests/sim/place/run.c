@@ -77,6 +77,7 @@ static void configure(struct world *w, const struct scenario *s)
 		w->key[k].name[1] = (uint8_t)k;
 		w->key[k].hash = hash_bytes(bytes_of(w->key[k].name, 2));
 	}
+	uint32_t attempt_ms = s->attempt_ms != 0 ? s->attempt_ms : SHORT_ATTEMPT_MS;
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		struct node *n = &w->node[id];
 		n->cfg = (struct engine_config){.self = (uint8_t)id,
@@ -84,9 +85,9 @@ static void configure(struct world *w, const struct scenario *s)
 			.slots = s->slots != 0 ? s->slots : 1,
 			.threads = 1,
 			.max_lease_ms = s->max_lease_ms != 0 ? s->max_lease_ms : 400,
-			.attempt_ms = 50,
+			.attempt_ms = attempt_ms,
 			.drift_ppm = 1000,
-			.op_timeout_ms = 100,
+			.op_timeout_ms = 2 * attempt_ms,
 			.max_leases = 16,
 			.max_ops = 16,
 			.max_waiters_per_key = 8,

@@ -281,9 +281,10 @@ static void operate(struct world *w, unsigned who)
 	if (planned && !spaced_masters_work(w))
 		return;
 	uint64_t lasts = a->ttl * MS, attempt = w->node[a->node].cfg.attempt_ms * MS;
+	uint64_t excused = a->what == UNPOWER ? attempt : a->what == SEVER ? 0 : lasts;
 	if (a->what != WALL)
-		trouble_lasts(trouble_begins(w, planned ? TROUBLE_RESTART : TROUBLE_FAULT),
-			a->what == UNPOWER ? attempt : lasts);
+		trouble_lasts(
+			trouble_begins(w, planned ? TROUBLE_RESTART : TROUBLE_FAULT), excused);
 	switch (a->what) {
 	case WALL:
 		w->node[a->node].wall_skew_us += INT64_C(1000000) * a->ttl;
@@ -301,6 +302,11 @@ static void operate(struct world *w, unsigned who)
 		for (unsigned id = 1; id <= w->nodes; id++)
 			if (a->leaves >> id & 1)
 				fault_unlink(w, id, lasts);
+		break;
+	case SEVER:
+		for (unsigned id = 1; id <= w->nodes; id++)
+			if (a->leaves >> id & 1)
+				fault_break_link(w, a->node, id, lasts);
 		break;
 	default: /* ISOLATE, UNPOWER */
 		fault_cut_off(w, a->node, true, lasts);

@@ -29,7 +29,7 @@ static void report(const struct plan *p, enum verdict_of_run verdict)
 	char rule[RULE_TEXT_MAX], text[PLAN_TEXT_MAX];
 	size_t len = strcspn(violation_text, ":");
 	(void)snprintf(rule, sizeof rule, "%.*s", (int)len, violation_text);
-	for (unsigned i = 0; i < n_rules; i++)
+	for (unsigned i = 0; i < n_rules && !search->prints_all; i++)
 		if (strcmp(rule, rules[i]) == 0)
 			return;
 	if (n_rules < RULES_MAX)

@@ -9,6 +9,7 @@ struct search {
 	uint32_t kinds;       /* a bit per fault_kind */
 	bool progress;        /* prints how far it is after each second of processor time */
 	bool first_only;      /* ends with the first violation */
+	bool prints_all;      /* each violation, not only the first of its kind */
 	struct plan after;    /* every plan begins with these faults */
 	bool whole;           /* no run ends in a known state */
 	unsigned part, parts; /* of the plans of two faults and more, by their first one; 0: all */

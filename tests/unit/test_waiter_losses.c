@@ -1,0 +1,163 @@
+/* Messages on which a waiter depends are lost. Danger: the key is free, and its waiter sits out an
+ * attempt-time or more. And the other way: repetitions swamp a busy node, or break the order. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+/* One of the masters is the queue owner of the key, so the tests try each. FAR is no master. */
+enum { MASTERS = 3, FAR = 4, NODES = 4, TTL_MS = 30000, WAIT_MS = 60000 };
+enum { AT_ONCE_MS = 10, SERVED_MS = 200, ATTEMPT_MS = 1000 };
+
+static void release(struct fixture *f, unsigned node, const char *value)
+{
+	assert_int_equal(fixture_outcome(f, fixture_release(f, node, "k", value)), OUT_OK);
+}
+
+static struct fixture *with_waiter(unsigned holder_at, unsigned waiter_at, uint64_t *ret_waiter)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	fixture_lock_ok(f, holder_at, "k", "holder", TTL_MS);
+	*ret_waiter = fixture_lock_wait(f, waiter_at, "k", "waiter", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, AT_ONCE_MS);
+	return f;
+}
+
+static void assert_served(struct fixture *f, uint64_t waiter)
+{
+	fixture_run_ms(f, SERVED_MS);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
+/* The loss ends at any moment between two repetitions. */
+static void lose_until_served(unsigned from, unsigned to, enum msg_type type)
+{
+	for (unsigned lost_ms = 0; lost_ms < 3 * ATTEMPT_MS; lost_ms += 370) {
+		uint64_t waiter;
+		struct fixture *f = with_waiter(from == FAR || from == 0 ? 1 : from, FAR, &waiter);
+		fixture_lose(f, from, to, type);
+		release(f, from == FAR || from == 0 ? 1 : from, "holder");
+		fixture_run_ms(f, lost_ms);
+		fixture_let_go(f);
+		assert_served(f, waiter);
+	}
+}
+
+static void lost_release_is_repeated_soon(void **state)
+{
+	(void)state;
+	for (unsigned to = 1; to <= MASTERS; to++)
+		lose_until_served(to % MASTERS + 1, to, MSG_RELEASE);
+}
+
+static void lost_turn_is_repeated_soon(void **state)
+{
+	(void)state;
+	lose_until_served(0, FAR, MSG_TURN);
+}
+
+static void lost_trylock_is_repeated_soon(void **state)
+{
+	(void)state;
+	lose_until_served(FAR, 0, MSG_TRYLOCK);
+}
+
+static void waiter_does_without_an_owner_that_missed_the_release(void **state)
+{
+	(void)state;
+	for (unsigned cut_off = 1; cut_off <= MASTERS; cut_off++) {
+		unsigned holder_at = cut_off % MASTERS + 1, waiter_at = holder_at % MASTERS + 1;
+		uint64_t waiter;
+		struct fixture *f = with_waiter(holder_at, waiter_at, &waiter);
+		fixture_link(f, holder_at, cut_off, false);
+		release(f, holder_at, "holder");
+		assert_served(f, waiter);
+	}
+}
+
+/* The first waiter's votes arrive, and neither the answers nor its ABORT do. */
+static void promise_in_the_way_is_asked_about(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	fixture_lose_reply(f, 0, FAR, MSG_TRYLOCK);
+	fixture_lose(f, FAR, 0, MSG_ABORT);
+	uint64_t first = fixture_lock_wait(f, FAR, "k", "first", TTL_MS, WAIT_MS);
+	fixture_cancel(f, FAR, first);
+	uint64_t waiter = fixture_lock_wait(f, 1, "k", "waiter", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, ATTEMPT_MS + AT_ONCE_MS);
+	assert_null(fixture_result(f, waiter));
+	fixture_let_go(f);
+	assert_served(f, waiter);
+}
+
+static bool count_trylocks(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	*(unsigned *)f->lose_arg += m->type == MSG_TRYLOCK && m->req != 0;
+	return false;
+}
+
+/* The key was free at the master of the second waiter, too, for a moment. */
+static void later_waiter_rests_behind_the_next_holder(void **state)
+{
+	(void)state;
+	for (unsigned at = 1; at <= MASTERS; at++) {
+		uint64_t first;
+		struct fixture *f = with_waiter(at, FAR, &first);
+		uint64_t second = fixture_lock_wait(f, at, "k", "second", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, AT_ONCE_MS);
+		release(f, at, "holder");
+		assert_true(fixture_is_ok(f, first));
+		unsigned trylocks = 0;
+		f->lose = count_trylocks;
+		f->lose_arg = &trylocks;
+		fixture_run_ms(f, 5 * ATTEMPT_MS);
+		assert_int_equal(trylocks, 0);
+		release(f, FAR, "waiter");
+		assert_true(fixture_is_ok(f, second));
+		fixture_free(f);
+	}
+}
+
+/* Repetitions of each of @keys attempts that nobody answers, to one master. */
+static double repetitions(unsigned keys)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	unsigned trylocks = 0;
+	f->lose = count_trylocks;
+	f->lose_arg = &trylocks;
+	fixture_lose_reply(f, 0, FAR, MSG_TRYLOCK);
+	for (unsigned i = 0; i < keys; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "k%u", i);
+		(void)fixture_lock_wait(f, FAR, key, "v", TTL_MS, WAIT_MS);
+	}
+	fixture_run_ms(f, ATTEMPT_MS - 2 * AT_ONCE_MS);
+	fixture_free(f);
+	return (double)trylocks / MASTERS / keys - 1;
+}
+
+static void busy_node_repeats_more_seldom(void **state)
+{
+	(void)state;
+	assert_true(repetitions(1) == 9);
+	assert_true(repetitions(1000) <= 8);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lost_release_is_repeated_soon),
+		cmocka_unit_test(lost_turn_is_repeated_soon),
+		cmocka_unit_test(lost_trylock_is_repeated_soon),
+		cmocka_unit_test(waiter_does_without_an_owner_that_missed_the_release),
+		cmocka_unit_test(promise_in_the_way_is_asked_about),
+		cmocka_unit_test(later_waiter_rests_behind_the_next_holder),
+		cmocka_unit_test(busy_node_repeats_more_seldom),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
