@@ -39,7 +39,7 @@ static void must_lock(const struct spaced *s, unsigned client, const char *when)
 {
 	struct world *w = s->w;
 	const struct client *c = &w->client[client];
-	uint64_t until = w->now + SEC + 4 * attempt_ns(w) + s->round_ns;
+	uint64_t until = w->now + SEC + s->round_ns;
 	do {
 		probe_lock(w, client, s->node, s->key, 0, probe_longest_ms(w));
 		run_until_idle(w, client);
@@ -209,8 +209,7 @@ static void check_waiter(struct spaced *s)
 	run_until_idle(w, s->holder);
 	if (w->over || w->client[s->holder].outcome != OUT_OK)
 		return;
-	/* At worst, when it was not heard that it waits, the client's node looks once a second. */
-	uint64_t until = w->now + 1300 * MS + 4 * attempt_ns(w) + s->round_ns;
+	uint64_t until = w->now + 200 * MS + s->round_ns;
 	while (!w->over && c->outcome != OUT_OK && w->now < until)
 		run_for(w, MS);
 	if (!w->over && c->outcome != OUT_OK)
