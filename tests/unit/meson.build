@@ -123,6 +123,7 @@ unit_tests = [
     ['tls_files', files('test_tls_files.c'), [node_dep]],
     ['restart', files('test_restart.c'), [node_dep]],
     ['state_file', files('test_state_file.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
+    ['state_check', files('test_state_check.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
     ['lease_file', files('test_lease_file.c', '../../src/node/lease_file.c'), [wire_dep, base_dep]],
     ['members', files('test_members.c', 'members_world.c'), [node_dep]],
     ['members_change', files('test_members_change.c', 'members_world.c'), [node_dep]],

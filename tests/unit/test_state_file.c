@@ -17,6 +17,7 @@
 #include "base/prng.h"
 #include "largest_membership.h"
 #include "node/state_file.h"
+#include "sample_state.h"
 
 enum {
 	SECOND_SLOT = 16384,
@@ -33,24 +34,6 @@ static char path[128];
 static char why[1024];
 static struct state_file file;
 static struct state found;
-
-static const struct state sample = {
-	.cluster = "orders",
-	.node = 2,
-	.reg.committed =
-		{
-			.epoch = 1,
-			.masters_epoch = 1,
-			.n_masters = 3,
-			.masters = {{1, "a:1"}, {2, "b:2"}, {3, "c:3"}},
-			.slots = 64,
-			.max_lease_ms = 60000,
-			.attempt_ms = 1000,
-			.drift_ppm = 1000,
-		},
-	.ceiling_n = 1000,
-	.inc = 77,
-};
 
 static int setup(void **state)
 {
@@ -385,6 +368,15 @@ static void test_state_file_of_another_format_is_refused(void **state)
 	assert_other_version();
 }
 
+/* Followed at once, a sentence that leads to another cluster would lead to two. */
+static void test_state_file_of_another_format_says_to_wait_for_leases(void **state)
+{
+	(void)state;
+	write_old(2, 0);
+	assert_int_equal(open_it(), -EPROTONOSUPPORT);
+	assert_non_null(strstr(why, "stop all nodes, wait until the longest lease has ended"));
+}
+
 /* Who finds a file without a state there may be an earlier release, which takes it for damaged. */
 static void test_state_file_without_a_state_goes_with_the_start_that_made_it(void **state)
 {
@@ -632,97 +624,6 @@ static void test_state_file_failed_write_changes_nothing(void **state)
 	state_file_close(&file);
 }
 
-static void assert_differs(const struct state *other, const char *part)
-{
-	assert_int_equal(state_check(&sample, other, "F", why, sizeof why), -EINVAL);
-	if (strstr(why, part) == NULL)
-		fail_msg("\"%s\" lacks \"%s\"", why, part);
-}
-
-static void test_state_file_other_configuration_is_refused(void **state)
-{
-	struct state s = sample;
-	s.ceiling_n = 5;
-	assert_int_equal(state_check(&sample, &s, "F", why, sizeof why), 0);
-	s = sample;
-	(void)snprintf(s.cluster, sizeof s.cluster, "other");
-	assert_differs(&s, "F belongs to cluster \"other\", this start is for \"orders\"");
-	s = sample;
-	s.node = 3;
-	assert_differs(&s, "F belongs to node 3, this start is for node 2");
-	s = sample;
-	s.reg.committed.masters[2].id = 4;
-	assert_differs(&s, "other --masters");
-	s = sample;
-	s.reg.committed.n_masters = 1;
-	assert_differs(&s, "other --masters (1 of them, this start has 3,");
-	s = sample;
-	(void)strcpy(s.reg.committed.masters[2].addr, "c:4"); /* it has moved */
-	assert_int_equal(state_check(&sample, &s, "F", why, sizeof why), 0);
-	s = sample;
-	s.reg.committed.slots = 65;
-	assert_differs(&s, "--slots 65, this start has 64");
-	s = sample;
-	s.reg.committed.max_lease_ms = 1;
-	assert_differs(&s, "--max-lease 1, this start has 60000");
-	s = sample;
-	s.reg.committed.attempt_ms = 1;
-	assert_differs(&s, "--attempt-time 1,");
-	s = sample;
-	s.reg.committed.drift_ppm = 1;
-	assert_differs(&s, "--drift-ppm 1,");
-}
-
-/* Followed at once, a sentence that leads to another cluster would lead to two. */
-static void test_state_file_the_way_to_another_cluster_waits_for_leases(void **state)
-{
-	(void)state;
-	static const char wait[] = "stop all nodes, wait until the longest lease has ended (60 s), "
-				   "then start all of them with another --cluster";
-	struct state s = sample;
-	(void)snprintf(s.cluster, sizeof s.cluster, "other");
-	assert_differs(&s, wait);
-	s = sample;
-	s.reg.committed.slots = 65;
-	assert_differs(&s, wait);
-	s = sample;
-	s.reg.committed.attempt_ms = 1;
-	assert_differs(&s, wait);
-	s = sample;
-	s.reg.committed.drift_ppm = 1;
-	assert_differs(&s, wait);
-	write_old(2, 0);
-	assert_int_equal(open_it(), -EPROTONOSUPPORT);
-	assert_non_null(strstr(why, "stop all nodes, wait until the longest lease has ended"));
-}
-
-static void assert_agrees(const struct state *want, const struct state *other)
-{
-	if (state_check(want, other, "F", why, sizeof why) != 0)
-		fail_msg("%s", why);
-}
-
-/* The flags count where they were given, and the masters until the first change of them. */
-static void test_state_file_what_was_not_said_is_not_compared(void **state)
-{
-	(void)state;
-	struct state want = sample, s = sample;
-	want.reg = (struct members_register){0};
-	assert_agrees(&want, &s);
-	want.reg.committed.slots = 65;
-	assert_int_equal(state_check(&want, &s, "F", why, sizeof why), -EINVAL);
-	assert_int_equal(membership_remove(&s.reg.committed, 3), 0);
-	assert_agrees(&sample, &s);
-	s.reg.committed.slots = 65;
-	assert_differs(&s, "--slots 65, this start has 64");
-	s = sample;
-	s.reg = (struct members_register){0};
-	assert_agrees(&sample, &s);
-	s = sample;
-	s.reg.promised = (struct change_ballot){5, 1};
-	assert_agrees(&sample, &s);
-}
-
 /* Removed or replaced while it is in use: nobody would find what is written. */
 static void test_state_file_that_is_gone_is_not_written(void **state)
 {
@@ -771,6 +672,8 @@ int main(void)
 		cmocka_unit_test_setup(test_state_file_of_any_contents_is_survived, setup),
 		cmocka_unit_test_setup(test_state_file_of_another_format_is_refused, setup),
 		cmocka_unit_test_setup(
+			test_state_file_of_another_format_says_to_wait_for_leases, setup),
+		cmocka_unit_test_setup(
 			test_state_file_without_a_state_goes_with_the_start_that_made_it, setup),
 		cmocka_unit_test_setup(test_state_file_empty_is_fresh_again, setup),
 		cmocka_unit_test_setup(test_state_file_emptied_is_not_fresh, setup),
@@ -787,10 +690,6 @@ int main(void)
 		cmocka_unit_test_setup(test_state_file_that_is_gone_is_not_written, setup),
 		cmocka_unit_test_setup(test_state_file_undone_is_fresh, setup),
 		cmocka_unit_test_setup(test_state_file_undone_is_emptied_still, setup),
-		cmocka_unit_test_setup(test_state_file_other_configuration_is_refused, setup),
-		cmocka_unit_test_setup(
-			test_state_file_the_way_to_another_cluster_waits_for_leases, setup),
-		cmocka_unit_test_setup(test_state_file_what_was_not_said_is_not_compared, setup),
 	};
 	if (mkdtemp(root) == NULL)
 		return 1;
