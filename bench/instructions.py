@@ -72,9 +72,9 @@ def count_clusters(build):
 def make(build):
     """Build the programs as tools/run builds lockerd."""
     if not os.path.exists(os.path.join(build, "build.ninja")):
-        # -g: tests/test_release_binary.py looks into the same build, for names. No instruction differs by it.
-        subprocess.run(["meson", "setup", build, ROOT, "--buildtype=release", "-Db_lto=true", "-Dc_args=-g",
-                        "-Dc_link_args=-g", "-Dtests=disabled"], check=True, stdout=subprocess.DEVNULL)
+        # -g1: tests/test_release_binary.py looks into the same build, for names. No instruction differs by it.
+        subprocess.run(["meson", "setup", build, ROOT, "--buildtype=release", "-Db_lto=true", "-Dc_args=-g1",
+                        "-Dc_link_args=-g1", "-Dtests=disabled"], check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["ninja", "-C", build, "--quiet", "bench/engine_bench", "bench/shard_bench"],
                    check=True, stdout=sys.stderr)
 

@@ -35,7 +35,7 @@ def make(build):
     if not (build / "build.ninja").exists():
         subprocess.run(["meson", "setup", build, ROOT, "--buildtype=release", "-Db_lto=true",
                         "-Dtests=disabled"], check=True, stdout=subprocess.DEVNULL)
-    subprocess.run(["meson", "configure", build, "-Dc_args=-g", "-Dc_link_args=-g"], check=True)
+    subprocess.run(["meson", "configure", build, "-Dc_args=-g1", "-Dc_link_args=-g1"], check=True)
     subprocess.run(["ninja", "-C", build, "--quiet", "src/server/lockerd"], check=True, stdout=sys.stderr)
     return build / "src/server/lockerd"
 

@@ -1,9 +1,13 @@
 # What an installed library exports is compiled into it; the rest comes out of the rooms' archives.
-node_lib = static_library('node', 'certificates.c', 'config.c', 'config_table.c', 'config_peers.c', 'config_tls.c', 'configuration.c', 'control.c', 'door.c', 'durable.c',
-    'health.c', 'kept.c', 'lease_file.c', 'limits.c', 'mail.c', 'newcomers.c', 'node.c', 'options.c',
-    'peer_tls.c', 'ports.c', 'restart.c', 'state_file.c', 'thread.c', 'tls_files.c', 'users.c', 'values.c', 'version.c', 'voting.c',
+option_sources = files('config.c', 'config_table.c', 'config_peers.c', 'config_tls.c', 'options.c', 'values.c')
+node_lib = static_library('node', option_sources, 'certificates.c', 'configuration.c', 'control.c', 'door.c', 'durable.c',
+    'health.c', 'kept.c', 'lease_file.c', 'limits.c', 'mail.c', 'newcomers.c', 'node.c',
+    'peer_tls.c', 'ports.c', 'restart.c', 'state_file.c', 'thread.c', 'tls_files.c', 'users.c', 'version.c', 'voting.c',
     c_args: ['-DLOCKER_VERSION="@0@"'.format(meson.project_version())],
     include_directories: inc, dependencies: [transport_dep, shard_dep, membership_dep, tls_dep, threads])
+# For the fuzzer of options, which needs no more of a node.
+options_dep = declare_dependency(sources: option_sources, dependencies: [acl_dep, tls_dep, wire_dep, base_dep],
+    include_directories: inc)
 node_dep = declare_dependency(link_with: node_lib,
     dependencies: [transport_dep, shard_dep, membership_dep, tls_dep, threads], include_directories: inc)
 

@@ -10,7 +10,8 @@ import subprocess
 from certs import LONG_AGO, Certs
 from harness import (LOCKER_CLI, LOCKERD, PATIENT, Cluster, RespError, TestCase, eventually, main, node_rows)
 from load import OPTIONS, Keeper, Load
-from test_upgrade import AnyCluster, released
+from released import released
+from test_upgrade import AnyCluster
 
 
 def new_secret():

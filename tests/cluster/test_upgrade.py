@@ -1,44 +1,14 @@
 #!/usr/bin/env python3
 """From the released version to this one and back, node by node, while the cluster is in use. The
 released one is built from the history of this repository; where that is not there this is skipped."""
-import os
 import re
 import signal
-import subprocess
-import tempfile
 import time
-import unittest
 
 import harness
 from harness import PATIENT, Cluster, Node, RespError, TestCase, as_map, eventually, main
 from load import OPTIONS, Keeper, Load
-
-RELEASED = "f9dea203118ac9a49e9e8ae183481bbba6f9709d"
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-# Beside the other test programs, so that it is built once.
-BUILDS = os.environ.get("LIBRARY_PROGRAMS", tempfile.gettempdir())
-
-
-def run(*command, **more):
-    return subprocess.run(command, capture_output=True, text=True, check=False, **more)
-
-
-def released():
-    """The path of its lockerd."""
-    folder = os.path.join(BUILDS, f"released-{RELEASED}")
-    program = os.path.join(folder, "build", "src", "server", "lockerd")
-    if os.access(program, os.X_OK):
-        return program
-    if run("git", "-C", ROOT, "cat-file", "-e", RELEASED + "^{commit}").returncode != 0:
-        raise unittest.SkipTest(f"the history has no commit {RELEASED}")
-    os.makedirs(folder, exist_ok=True)
-    for command in (f"git -C '{ROOT}' archive {RELEASED} | tar x -C '{folder}'",
-                    f"meson setup '{folder}/build' '{folder}' --buildtype=release",
-                    f"ninja -C '{folder}/build' src/server/lockerd"):
-        done = run("sh", "-c", command)
-        if done.returncode != 0:
-            raise AssertionError(f"{command}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
-    return program
+from released import released
 
 
 class AnyNode(Node):

@@ -178,8 +178,12 @@ if openssl.found()
 endif
 # What fake_node.c plays is the same by TLS.
 by_tls = openssl.found() ? ['locker_ask', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_observer', 'locker_update'] : []
+# A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
+computing = ['arena', 'engine_peek', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 foreach t : unit_tests
-    program = executable('test_' + t[0], t[1], dependencies: [cmocka] + t[2], include_directories: inc)
+    is_script = t[1].length() == 1 and t[0] not in computing
+    program = executable('test_' + t[0], t[1], dependencies: [cmocka] + t[2], include_directories: inc,
+        override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
     test(t[0], program, suite: 'unit', timeout: 120)
     if t[0] in by_tls
         test(t[0] + '_by_tls', program, suite: 'unit', timeout: 120, depends: certs,

@@ -138,11 +138,15 @@ uint64_t wheel_next_ns(const struct wheel *w)
 	return tick > UINT64_MAX / WHEEL_TICK_NS ? UINT64_MAX : tick * WHEEL_TICK_NS;
 }
 
-void wheel_validate(const struct wheel *w)
+/* Returns how many entries the level has. */
+static uint64_t validate_level(const struct wheel *w, unsigned level)
 {
+	static const uint32_t empty[WHEEL_SLOTS];
+	if (w->busy[level] == 0 && memcmp(w->head[level], empty, sizeof empty) == 0)
+		return 0;
 	uint64_t count = 0;
-	for (uint32_t slot = 0; slot < WHEEL_LEVELS * WHEEL_SLOTS; slot++) {
-		unsigned level = slot / WHEEL_SLOTS, shift = level * LEVEL_SHIFT;
+	unsigned shift = level * LEVEL_SHIFT;
+	for (uint32_t slot = level * WHEEL_SLOTS; slot < (level + 1) * WHEEL_SLOTS; slot++) {
 		uint32_t ref = w->head[level][slot % WHEEL_SLOTS];
 		CHECK((w->busy[level] >> slot % WHEEL_SLOTS & 1) == (ref != 0));
 		/* A slot already begun holds something only while it is being emptied. */
@@ -156,5 +160,13 @@ void wheel_validate(const struct wheel *w)
 			prev = ref;
 		}
 	}
+	return count;
+}
+
+void wheel_validate(const struct wheel *w)
+{
+	uint64_t count = 0;
+	for (unsigned level = 0; level < WHEEL_LEVELS; level++)
+		count += validate_level(w, level);
 	CHECK(count == w->count);
 }
