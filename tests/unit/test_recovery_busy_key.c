@@ -319,9 +319,53 @@ static void late_confirm_of_the_doubted_lock_ends_nothing(void **state)
 	assert_no_second_holder(f);
 }
 
+/* Danger: the report of a lock that is over takes the place of the next lock's repair. */
+static void late_report_hides_no_later_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 3, "k", "first", LEASE_MS);
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 5);
+	release_ok(f, "first");
+	fixture_lose(f, 2, 3, MSG_TRYLOCK);
+	fixture_lock_ok(f, 2, "k", "second", LEASE_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, 2 * WAIT_MS + 2 * ASKED_MS); /* one repair in vain, and the right one */
+	fixture_assert_copy(f, 3, "k", "second");
+	fixture_free(f);
+}
+
+/* The same where the repair waits for a rival's promise, and that wait is nearly over. */
+static void wait_for_a_rival_hides_no_later_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_delay(f, 1, 3, MSG_CONFIRM);
+	fixture_lock_ok(f, 1, "k", "first", LEASE_MS);
+	fixture_run_ms(f, 1);
+	fixture_lose(f, 4, 3, MSG_ABORT);
+	(void)fixture_lock(f, 4, "k", "rival", LEASE_MS);
+	fixture_crash(f, 4);
+	fixture_let_go(f);
+	fixture_run_ms(f, 2100); /* of T_att / 4 and T_promise */
+	assert_int_equal(fixture_stats(f, 3).promises, 1);
+	release_ok(f, "first");
+	fixture_lose(f, 2, 3, MSG_TRYLOCK);
+	fixture_lock_ok(f, 2, "k", "second", LEASE_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, 2 * (uint64_t)WAIT_MS);
+	fixture_assert_copy(f, 3, "k", "second");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(wait_for_a_rival_hides_no_later_lock),
+		cmocka_unit_test(late_report_hides_no_later_lock),
 		cmocka_unit_test(later_grant_ends_the_doubt),
 		cmocka_unit_test(later_grant_ends_a_doubt_in_repair),
 		cmocka_unit_test(doubt_is_verified_before_the_master_is_active),

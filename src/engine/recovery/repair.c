@@ -153,7 +153,7 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 	struct repair *h = repair_of(e, hash);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
 	if (h != NULL)
-		h->again |= h->state != REPAIR_LATER;
+		h->again |= h->state != REPAIR_LATER || h->rival;
 	if (h != NULL && (h->state != REPAIR_LATER || h->due_ns <= due_ns))
 		return;
 	if (h == NULL)
@@ -263,6 +263,8 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
 		return;
 	struct repair *h = repair_of(e, hash);
+	if (h != NULL && h->state != REPAIR_WAIT && h->state != REPAIR_ASK)
+		h->again = true; /* it may be of a later lock than this report */
 	if (h == NULL && all_in_use(e)) {
 		recovery_compare_again(e);
 		return;
