@@ -71,12 +71,13 @@ enum mutant {
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
 	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
 	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
-	MUTANT_QUERY_LATE,     /* a promise that is in a client's way is asked about no sooner */
-	MUTANT_OWNER_TRUSTED,  /* a waiter waits for its turn while its master has no lock */
-	MUTANT_TURN_OVERTAKEN, /* a release is handed on where it is, whoever came before */
-	MUTANT_NEWCOMER_FIRST, /* a holder that asks again overtakes the woken waiter */
-	MUTANT_STAND_LATE,     /* a late STAND takes the ticket of the next waiter */
-	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
+	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
+	MUTANT_QUERY_LATE,       /* a promise that is in a client's way is asked about no sooner */
+	MUTANT_OWNER_TRUSTED,    /* a waiter waits for its turn while its master has no lock */
+	MUTANT_TURN_OVERTAKEN,   /* a release is handed on where it is, whoever came before */
+	MUTANT_NEWCOMER_FIRST,   /* a holder that asks again overtakes the woken waiter */
+	MUTANT_STAND_LATE,       /* a late STAND takes the ticket of the next waiter */
+	MUTANT_OWNER_SILENT,     /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,       /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */

@@ -58,6 +58,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_STAND_ONCE] = "stand-once",
 	[MUTANT_TURN_ONCE] = "turn-once",
 	[MUTANT_TRYLOCK_ONCE] = "trylock-once",
+	[MUTANT_REPEAT_UNABORTED] = "repeat-unaborted",
 	[MUTANT_QUERY_LATE] = "query-late",
 	[MUTANT_OWNER_TRUSTED] = "owner-trusted",
 	[MUTANT_TURN_OVERTAKEN] = "turn-overtaken",

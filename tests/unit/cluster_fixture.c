@@ -64,6 +64,7 @@ static void post(struct fixture *f, unsigned from, unsigned to, const struct msg
 			.used = true,
 			.delayed = rule != NULL,
 			.moves = f->node[from].moves,
+			.due_ns = f->now_ns + f->way_ms[from][to] * NS_PER_MS,
 			.bytes = b.data,
 			.len = b.len};
 	}
@@ -207,7 +208,7 @@ bool fixture_deliver_one(struct fixture *f)
 	unsigned end = f->mail_tail;
 	for (unsigned i = f->mail_head; i != end; i++) {
 		struct fixture_mail *m = &f->mail[i % MAIL_MAX];
-		if (!m->used || m->delayed || f->node[m->to].paused)
+		if (!m->used || m->delayed || m->due_ns > f->now_ns || f->node[m->to].paused)
 			continue;
 		struct msg msg;
 		size_t used;

@@ -10,8 +10,9 @@ enum { NODES_MAX = MASTERS_MAX, RESULTS_MAX = 4096, MAIL_MAX = 65536, RULES_MAX 
 struct fixture_mail {
 	uint8_t from, to;
 	bool used;
-	bool delayed;   /* until fixture_let_go() */
-	unsigned moves; /* of its sender when it was sent */
+	bool delayed;    /* until fixture_let_go() */
+	unsigned moves;  /* of its sender when it was sent */
+	uint64_t due_ns; /* not before */
 	uint8_t *bytes;
 	size_t len;
 };
@@ -49,8 +50,9 @@ struct fixture_result {
 
 struct fixture {
 	unsigned n;
-	struct fixture_node node[NODES_MAX + 1]; /* by id, 1..n */
-	bool cut[NODES_MAX + 1][NODES_MAX + 1];  /* from, to: messages are lost */
+	struct fixture_node node[NODES_MAX + 1];       /* by id, 1..n */
+	bool cut[NODES_MAX + 1][NODES_MAX + 1];        /* from, to: messages are lost */
+	unsigned way_ms[NODES_MAX + 1][NODES_MAX + 1]; /* from, to: messages take so long */
 	/* Decides the fate of a message beside the cuts: true: lose it. */
 	bool (*lose)(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m);
 	void *lose_arg;

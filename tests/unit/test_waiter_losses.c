@@ -79,6 +79,78 @@ static void waiter_does_without_an_owner_that_missed_the_release(void **state)
 	}
 }
 
+static void next_waiter_of_a_node_does_without_that_owner_too(void **state)
+{
+	(void)state;
+	for (unsigned cut_off = 1; cut_off <= MASTERS; cut_off++) {
+		unsigned holder_at = cut_off % MASTERS + 1, waiter_at = holder_at % MASTERS + 1;
+		uint64_t first;
+		struct fixture *f = with_waiter(holder_at, waiter_at, &first);
+		uint64_t second = fixture_lock_wait(f, waiter_at, "k", "second", TTL_MS, WAIT_MS);
+		fixture_link(f, holder_at, cut_off, false);
+		release(f, holder_at, "holder");
+		if (fixture_is_ok(f, first))
+			release(f, waiter_at, "waiter");
+		else
+			fixture_cancel(f, waiter_at, first);
+		assert_served(f, second);
+	}
+}
+
+/* Two masters answer that they do not vote yet, and vote on the repetition. Danger: they hear of no
+ * ABORT, and their promises become a lock that nobody holds. */
+static void vote_on_a_repetition_is_aborted(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(NODES, NODES, fixture_one_slot);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 0, FAR);
+	fixture_delay_reply(f, 0, 0, MSG_SYNC);
+	fixture_delay_reply(f, 0, 1, MSG_TRYLOCK);
+	fixture_config_all(f, &after);
+	fixture_run_ms(f, 2);
+	uint64_t waiter = fixture_lock_wait(f, 1, "k", "waiter", TTL_MS, WAIT_MS);
+	f->n_rules = 0;
+	fixture_delay_reply(f, 0, 1, MSG_TRYLOCK);
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_run_ms(f, 110);
+	assert_int_equal(fixture_stats(f, 2).promises + fixture_stats(f, 3).promises, 2);
+	fixture_let_go(f);
+	assert_served(f, waiter);
+}
+
+/* Danger: the time of a loss passes for a round trip, and the next repetition comes late. */
+static void loss_does_not_slow_the_next_repetition(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	fixture_lose(f, FAR, 0, MSG_TRYLOCK);
+	uint64_t first = fixture_lock_wait(f, FAR, "other", "first", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, 850);
+	fixture_let_go(f);
+	fixture_run_ms(f, SERVED_MS);
+	assert_true(fixture_is_ok(f, first));
+	fixture_lose(f, FAR, 0, MSG_TRYLOCK);
+	uint64_t waiter = fixture_lock_wait(f, FAR, "k", "waiter", TTL_MS, WAIT_MS);
+	fixture_let_go(f);
+	assert_served(f, waiter);
+}
+
+static void slow_release_is_repeated_soon(void **state)
+{
+	(void)state;
+	for (unsigned to = 1; to <= MASTERS; to++) {
+		unsigned from = to % MASTERS + 1;
+		uint64_t waiter;
+		struct fixture *f = with_waiter(from, FAR, &waiter);
+		fixture_lose(f, from, to, MSG_RELEASE);
+		fixture_delay_reply(f, 0, from, MSG_RELEASE);
+		(void)fixture_release(f, from, "k", "holder");
+		fixture_run_ms(f, 110);
+		fixture_let_go(f);
+		assert_served(f, waiter);
+	}
+}
+
 /* The first waiter's votes arrive, and neither the answers nor its ABORT do. */
 static void promise_in_the_way_is_asked_about(void **state)
 {
@@ -155,6 +227,10 @@ int main(void)
 		cmocka_unit_test(lost_turn_is_repeated_soon),
 		cmocka_unit_test(lost_trylock_is_repeated_soon),
 		cmocka_unit_test(waiter_does_without_an_owner_that_missed_the_release),
+		cmocka_unit_test(next_waiter_of_a_node_does_without_that_owner_too),
+		cmocka_unit_test(vote_on_a_repetition_is_aborted),
+		cmocka_unit_test(loss_does_not_slow_the_next_repetition),
+		cmocka_unit_test(slow_release_is_repeated_soon),
 		cmocka_unit_test(promise_in_the_way_is_asked_about),
 		cmocka_unit_test(later_waiter_rests_behind_the_next_holder),
 		cmocka_unit_test(busy_node_repeats_more_seldom),

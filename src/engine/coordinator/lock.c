@@ -97,7 +97,7 @@ void lock_attempt(struct engine *e, struct op *op)
 		return;
 	}
 	op->state = OPS_LOCK_TRY;
-	op->called = op->saw_end = false;
+	op->called = op->saw_end = op->repeated = false;
 	op->moves = 0;
 	op->attempts += op->attempts < UINT8_MAX;
 	op->t0_ns = e->now.fast_ns;
@@ -175,13 +175,17 @@ static void abort_attempt(struct engine *e, struct op *op, struct ballot uid, ui
 		(void)master_handle(e, op->hash, &m, &reply);
 }
 
-/* Masters that acknowledged or are silent. */
+/* Masters that acknowledged or are silent. Only HELD and STALE bind a master: after another refusal
+ * it may have voted on a repetition, and that answer does not count. */
 static uint16_t may_hold(const struct engine *e, const struct op *op)
 {
 	uint16_t mask = op->asked;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (op->verdicts[i] != 0 && op->verdicts[i] != VERDICT_ACK)
+	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
+		uint8_t verdict = op->verdicts[i];
+		bool binds = verdict == VERDICT_HELD || verdict == VERDICT_STALE;
+		if (verdict != 0 && verdict != VERDICT_ACK && (binds || !op->repeated))
 			mask &= (uint16_t) ~(1u << i);
+	}
 	return mask;
 }
 
@@ -480,6 +484,7 @@ static void attempt_timer(struct engine *e, struct op *op)
 		return;
 	}
 	struct msg m = trylock(e, op);
+	op->repeated = true;
 	round_repeat(e, op, &m);
 	op_timer(e, op, due_ns);
 }

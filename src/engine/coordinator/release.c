@@ -311,8 +311,11 @@ void release_timer(struct engine *e, struct op *op)
 		return;
 	}
 	uint64_t passed_ns = e->now.slow_ns - op->t0_slow_ns;
-	if (passed_ns < e->landed_ns)
-		op_timer(e, op, e->now.fast_ns + e->landed_ns - passed_ns);
-	else
+	if (passed_ns >= e->landed_ns) {
 		unknown(e, op);
+		return;
+	}
+	/* If it succeeds yet, this timer repeats it. */
+	uint64_t due_ns = e->now.fast_ns + e->landed_ns - passed_ns, repeat_ns = next_repeat_ns(e);
+	op_timer(e, op, due_ns < repeat_ns ? due_ns : repeat_ns);
 }

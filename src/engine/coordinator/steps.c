@@ -36,7 +36,7 @@ static void wait_is_over(struct engine *e, struct op *op)
 const struct op_steps op_steps[OP_STATES] = {
 	[OPS_LOCK_TRY] = {lock_attempt, lock_answered, lock_timer, lock_voided},
 	[OPS_LOCK_BACKOFF] = {.due = lock_timer},
-	[OPS_LOCK_PARKED] = {.start = lock_attempt, .due = lock_timer},
+	[OPS_LOCK_PARKED] = {lock_attempt, ticket_owner_answered, lock_timer, NULL},
 	[OPS_LOCK_QUEUED] = {.due = lock_timer},
 	[OPS_LOCK_ADOPTED] = {.start = lock_adopted},
 	[OPS_EXTEND] = {extend_start, extend_answered, extend_timeout, extend_start},

@@ -90,8 +90,9 @@ bool round_put_off(struct engine *e, struct op *op, uint16_t mask);
 bool round_is_early(const struct engine *e, const struct op *op);
 /* T_again: what a waiter depends on is sent again after so long without an answer. */
 uint64_t round_again_ns(const struct engine *e);
-/* The same where no round trip has to fit in. */
-uint64_t again_least_ns(const struct engine *e);
+/* Without a round trip it is REPEAT_MS, and this much more for the work that the thread has. */
+enum { REPEAT_MS = 100 };
+uint64_t repeat_load_ns(const struct engine *e);
 /* Do answers still count? */
 bool round_in_window(const struct engine *e, const struct op *op);
 void round_rtt(struct engine *e, const struct op *op);

@@ -4,22 +4,21 @@
 #include "engine/operation/operation.h"
 
 enum {
-	AGAIN_MS = 100,
-	AGAIN_BUSY_US =
-		10, /* more for each round and key: repetitions stay a small part of the work */
-	AGAIN_RTTS = 4,
+	REPEAT_LOAD_US = 10, /* for each round and key: repetitions stay a small part of the work */
+	REPEAT_RTTS = 4,
 };
 
-uint64_t again_least_ns(const struct engine *e)
+uint64_t repeat_load_ns(const struct engine *e)
 {
 	uint64_t rounds = e->ops.used - e->queues.n_waiters - e->queues.n_observers;
 	uint64_t keys = (uint64_t)e->queues.map.count + e->tickets.used;
-	return AGAIN_MS * NS_PER_MS + (rounds + keys) * AGAIN_BUSY_US * 1000;
+	return (rounds + keys) * REPEAT_LOAD_US * 1000;
 }
 
 uint64_t round_again_ns(const struct engine *e)
 {
-	uint64_t least_ns = again_least_ns(e), rtts_ns = AGAIN_RTTS * e->rtt_ns;
+	uint64_t least_ns = REPEAT_MS * NS_PER_MS + repeat_load_ns(e);
+	uint64_t rtts_ns = REPEAT_RTTS * e->rtt_ns;
 	return least_ns > rtts_ns ? least_ns : rtts_ns;
 }
 
@@ -212,6 +211,8 @@ bool round_in_window(const struct engine *e, const struct op *op)
 void round_rtt(struct engine *e, const struct op *op)
 {
 	uint64_t sample = e->now.fast_ns - op->t0_ns;
+	if (op->repeated && sample > 2 * round_again_ns(e))
+		sample = 2 * round_again_ns(e); /* the rest may be the time of a loss */
 	e->rtt_ns += sample / 8;
 	e->rtt_ns -= e->rtt_ns / 8;
 	if (e->rtt_ns < 50000)

@@ -72,8 +72,11 @@ void ticket_used(struct engine *e, const struct op *granted);
 /* A RELEASE leaves this node. If the first waiter of all nodes is here, it tries right behind it.
  */
 void ticket_hand_over(struct engine *e, uint64_t hash, struct bytes key);
-/* A lock of the key has @ended at this node, or begun: @head tries by itself sooner, or later. */
+/* A lock of the key has @ended at this node, or begun. If none begins, @head soon asks the queue
+ * owner what it holds. */
 void ticket_note_key(struct engine *e, struct op *head, bool ended);
+/* The queue owner has answered that. If it still has a lock, the waiter tries by itself. */
+void ticket_owner_answered(struct engine *e, struct op *op);
 /* The timer of a waiter. False: it is to try by itself. */
 bool ticket_look(struct engine *e, struct op *op);
 /* Links or masters have changed: another master may be the queue owner. */

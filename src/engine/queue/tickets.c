@@ -108,19 +108,27 @@ static void ticket_free(struct engine *e, struct ticket *t)
 
 uint64_t ticket_pause_ns(const struct engine *e, uint8_t *tries)
 {
-	uint64_t most_ns = again_least_ns(e);
+	uint64_t most_ns = REPEAT_MS * NS_PER_MS + repeat_load_ns(e);
 	*tries = (uint8_t)(*tries + (*tries < AGAIN_SHIFT_MAX));
 	uint64_t ns = AGAIN_MS * NS_PER_MS << *tries;
 	return ns < most_ns ? ns : most_ns;
 }
 
-/* The step may have many effects already, so TURN is sent at its end. */
-static void wake_later(struct engine *e, struct ticket *t)
+/* How long a node may take to answer this master. */
+static uint64_t patience_ns(const struct engine *e)
 {
 	uint64_t wait_ns = WAKE_TIMES * e->tickets.come_ns, least_ns = WAKE_LEAST_MS * NS_PER_MS;
+	return wait_ns > least_ns ? wait_ns : least_ns;
+}
+
+/* The step may have many effects already, so TURN is sent at its end. A far node answers the first
+ * one after the second has left. */
+static void wake_later(struct engine *e, struct ticket *t, bool ended)
+{
 	t->state = TICKET_WOKEN;
-	t->woken_ns = e->now.slow_ns;
-	due_at(e, t, e->now.slow_ns + (wait_ns > least_ns ? wait_ns : least_ns));
+	if (ended || t->woken_ns == 0)
+		t->woken_ns = e->now.slow_ns;
+	due_at(e, t, e->now.slow_ns + patience_ns(e));
 	if (t->listed)
 		return;
 	t->listed = true;
@@ -173,9 +181,9 @@ bool ticket_wake_first(
 			due_at(e, t, look_ns);
 	}
 	if (first != NULL && (ended || first->state != TICKET_WOKEN))
-		wake_later(e, first);
+		wake_later(e, first, ended);
 	if (mute != NULL && (ended || mute->state != TICKET_WOKEN))
-		wake_later(e, mute);
+		wake_later(e, mute, ended);
 	return first != NULL;
 }
 
@@ -222,7 +230,8 @@ static bool may_be_free(struct engine *e, uint64_t hash, struct bytes key)
 		return true;
 	const struct lease *l = lease_at(e, ref);
 	uint64_t age_ns = lease_held_ns(l, &e->now);
-	return !lease_is_visible(l) && (age_ns >= e->attempt_ns || age_ns >= round_again_ns(e));
+	bool overdue = age_ns >= round_again_ns(e) && age_ns >= patience_ns(e);
+	return !lease_is_visible(l) && (overdue || age_ns >= e->attempt_ns);
 }
 
 void ticket_expect_next(struct engine *e, struct op *op)
@@ -330,8 +339,10 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 	t->place = m->n;
 	t->lost = e->tickets.lost[from];
 	t->end_ns = e->now.slow_ns + m->remaining_ns;
-	if (!t->listed)
+	if (!t->listed) {
 		t->state = TICKET_WAITS;
+		t->woken_ns = 0;
+	}
 	look_again(e, t);
 	if (m->flags & MSG_UNTRIED)
 		ticket_wake_next(e, hash, m->key);
@@ -347,7 +358,7 @@ static void ticket_due(struct engine *e, struct ticket *t)
 		/* It does not come: the next one may. Or its TURN was lost. */
 		t->state = TICKET_PASSED;
 		e->tickets.mute[t->node] = true;
-		due_at(e, t, t->woken_ns + again_least_ns(e) + NS_PER_MS);
+		due_at(e, t, e->now.slow_ns + NS_PER_MS + repeat_load_ns(e));
 		ticket_wake_next(e, t->hash, ticket_key(e, t));
 	} else {
 		/* Lower tickets are woken first, and this one if they do not try. */

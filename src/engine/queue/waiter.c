@@ -21,14 +21,37 @@ static bool is_untried(const struct op *op)
 	return op->yields && !op->sent;
 }
 
-/* Where the lock has ended at this node, the queue owner may have missed that. The waiter leaves it
- * the time to wake a second node, if the first one does not come. */
+static uint64_t try_due_ns(const struct engine *e, const struct op *op)
+{
+	uint64_t until_ns = lock_wait_until_ns(e, op);
+	return op->try_ns < until_ns ? op->try_ns : until_ns;
+}
+
+/* Where the lock has ended at this node, the queue owner may have missed that: ask_owner(). */
 static void wait_for_turn(struct engine *e, struct op *op)
 {
-	uint64_t due_ns = op->saw_end ? e->now.fast_ns + round_again_ns(e) * 3 / 2 : UINT64_MAX;
-	uint64_t until_ns = lock_wait_until_ns(e, op);
-	due_ns = due_ns < op->try_ns ? due_ns : op->try_ns;
-	op_timer(e, op, due_ns < until_ns ? due_ns : until_ns);
+	uint64_t ask_ns = e->now.fast_ns + round_again_ns(e), due_ns = try_due_ns(e, op);
+	op->looking = op->has_ticket && op->saw_end && ask_ns < due_ns;
+	op_timer(e, op, op->looking ? ask_ns : due_ns);
+}
+
+/* The waiter does not just try: the owner may be waiting for a far node that came before. */
+static void ask_owner(struct engine *e, struct op *op)
+{
+	uint8_t owner = e->masters.index_of[op->owner];
+	struct msg m = {.type = MSG_READ};
+	round_reset(e, op);
+	op->asked = owner < e->cfg.n_masters ? (uint16_t)(1u << owner) : 0;
+	round_repeat(e, op, &m);
+	op_timer(e, op, try_due_ns(e, op));
+}
+
+void ticket_owner_answered(struct engine *e, struct op *op)
+{
+	unsigned owner = (unsigned)__builtin_ctz(op->answered);
+	bool holds = op->verdicts[owner] == VERDICT_LIVE && !(op->flags[owner] & MSG_UNCONFIRMED);
+	if (holds && op->saw_end)
+		op_run_later(e, op);
 }
 
 static void look_at_last(struct engine *e, struct op *op)
@@ -82,6 +105,10 @@ bool ticket_look(struct engine *e, struct op *op)
 	if (!op->looking)
 		return false;
 	op->looking = false;
+	if (op->has_ticket) {
+		ask_owner(e, op);
+		return true;
+	}
 	if (op->owner != e->cfg.self) {
 		/* The message was lost, or its answer. */
 		ask_again_after(e, op, round_again_ns(e));
@@ -143,6 +170,7 @@ static bool may_adopt(const struct engine *e, const struct op *next, const struc
 void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left)
 {
 	next->state = OPS_LOCK_PARKED;
+	next->saw_end = left->saw_end && left->quorum_seen == 0;
 	if (may_adopt(e, next, left) || (left->quorum_seen == 0 && left->owner == 0)) {
 		op_run_later(e, next);
 		return;
@@ -176,8 +204,8 @@ void ticket_taken(struct engine *e, const struct msg *m)
 		return; /* it went on meanwhile */
 	/* Without room for a ticket the waiter tries by itself. */
 	op->looking = false;
-	if (m->verdict == VERDICT_ACK) {
-		op->has_ticket = true;
+	op->has_ticket = m->verdict == VERDICT_ACK;
+	if (op->has_ticket) {
 		look_at_last(e, op);
 		op_queue(e, op)->first_until = m->n;
 	} else {

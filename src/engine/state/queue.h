@@ -51,7 +51,7 @@ enum ticket_state {
 struct ticket {
 	struct wheel_link wheel; /* must be first */
 	uint64_t due_ns, end_ns; /* slow clock: next look; end of the wait */
-	uint64_t woken_ns;       /* slow clock */
+	uint64_t woken_ns;       /* slow clock: its first TURN since it asked, or a lock ended */
 	uint64_t hash;
 	uint64_t place; /* the lowest is the first */
 	uint32_t block; /* the key, arena */
