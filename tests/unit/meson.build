@@ -76,6 +76,7 @@ unit_tests = [
     ['engine_handover', files('test_engine_handover.c'), [fixture, engine_dep]],
     ['lock_beside_recovery', files('test_lock_beside_recovery.c'), [fixture, engine_dep]],
     ['waiter_order', files('test_waiter_order.c'), [fixture, engine_dep]],
+    ['compare_repairs', files('test_compare_repairs.c'), [fixture, engine_dep]],
     ['waiter_far', files('test_waiter_far.c'), [fixture, engine_dep]],
     ['waiter_losses', files('test_waiter_losses.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],

@@ -141,7 +141,7 @@ uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref)
 /* Nobody has said that it is not held. */
 static void give_up_for_now(struct engine *e, struct repair *h)
 {
-	if (h->state == REPAIR_ASK)
+	if (h->state == REPAIR_ASK || h->of_pass)
 		recovery_compare_again(e);
 	give_up(e, h);
 }
@@ -277,9 +277,10 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	h->of_pass = true;
 	if (h->state == REPAIR_WAIT || h->state == REPAIR_ASK)
 		return;
+	h->state = REPAIR_LATER;
 	h->uid = s->uid;
 	h->rival = false;
-	stop_voting(e, h);
+	again_at(e, h, e->now.slow_ns);
 }
 
 /* This master may have missed an EXTEND. Then the lock would soon be on too few masters to outlive
@@ -374,6 +375,9 @@ static bool ask_later(struct engine *e, struct repair *h)
 {
 	if (h->state != REPAIR_CHECK || !h->unsaid || ++h->tries == TRIES)
 		return false;
+	if (h->of_pass) /* the comparison does not wait for that */
+		recovery_repair_ended(e);
+	h->of_pass = false;
 	h->state = REPAIR_LATER;
 	h->uid = (struct ballot){0}; /* by then it may be another one */
 	again_at(e, h, e->now.slow_ns + (e->attempt_ns / LATER_PARTS << h->tries));

@@ -1,0 +1,55 @@
+/* A comparison has found a lock that its master lacks, and the first question of the repair comes
+ * to nothing. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { LEASE_MS = 60000, ATTEMPT_MS = 1000, WAIT_MS = 1020 /* T_wait */, PROMISE_MS = 2000 };
+
+static bool is_about_one_key(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	return m->type == MSG_SYNC && (m->flags & MSG_ONE_KEY) != 0;
+}
+
+/* Danger: the lock stays on a bare majority. */
+static void lost_question_is_asked_again(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 3, "k", "v", LEASE_MS);
+	f->lose = is_about_one_key;
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 10);
+	f->lose = NULL;
+	fixture_run_ms(f, ATTEMPT_MS + 2 * WAIT_MS + 100);
+	fixture_assert_copy(f, 3, "k", "v");
+	fixture_free(f);
+}
+
+/* Danger: the master is not active for the minute in which the repair waits for another one. */
+static void comparison_ends_while_a_master_cannot_report(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 3, "k", "v", LEASE_MS);
+	fixture_crash(f, 2);
+	fixture_restart(f, 2);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, ATTEMPT_MS);
+	assert_false(fixture_is_active(f, 3));
+	fixture_run_ms(f, 2 * (uint64_t)PROMISE_MS);
+	assert_true(fixture_is_active(f, 3));
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lost_question_is_asked_again),
+		cmocka_unit_test(comparison_ends_while_a_master_cannot_report),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
