@@ -88,7 +88,7 @@ static void take_turns(unsigned key, unsigned near_ms, unsigned far_ms)
 		run_until_ok(c.f, c.waits[next]);
 		holder = next;
 	}
-	assert_in_range(c.trylocks / (ROUNDS * MASTERS), 2, 9);
+	assert_in_range(c.trylocks / (ROUNDS * MASTERS), 2, 7);
 	fixture_free(c.f);
 }
 

@@ -151,6 +151,56 @@ static void slow_release_is_repeated_soon(void **state)
 	}
 }
 
+/* Danger: the queue owner takes losses for distance, and repeats its TURN later each time. */
+static void turn_is_repeated_as_soon_after_earlier_losses(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	for (unsigned i = 0; i < 4; i++) {
+		fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+		uint64_t waiter = fixture_lock_wait(f, FAR, "k", "waiter", TTL_MS, WAIT_MS);
+		fixture_lose(f, 0, FAR, MSG_TURN);
+		release(f, 1, "holder");
+		fixture_let_go(f);
+		fixture_run_ms(f, SERVED_MS);
+		assert_true(fixture_is_ok(f, waiter));
+		release(f, FAR, "waiter");
+	}
+	fixture_free(f);
+}
+
+static void question_to_the_owner_is_repeated(void **state)
+{
+	(void)state;
+	for (unsigned cut_off = 1; cut_off <= MASTERS; cut_off++) {
+		unsigned holder_at = cut_off % MASTERS + 1, waiter_at = holder_at % MASTERS + 1;
+		uint64_t waiter;
+		struct fixture *f = with_waiter(holder_at, waiter_at, &waiter);
+		fixture_link(f, holder_at, cut_off, false);
+		fixture_lose(f, waiter_at, cut_off, MSG_READ);
+		release(f, holder_at, "holder");
+		fixture_run_ms(f, SERVED_MS);
+		fixture_let_go(f);
+		assert_served(f, waiter);
+	}
+}
+
+/* Two masters compare with the third, whose report of the lock arrives after its release. Danger:
+ * both stop voting on the free key for T_wait. */
+static void late_report_shuts_no_free_key(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "holder", TTL_MS);
+	fixture_delay_reply(f, 0, 0, MSG_SYNC);
+	fixture_missed(f, 2);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, AT_ONCE_MS);
+	release(f, 2, "holder");
+	fixture_let_go(f);
+	assert_served(f, fixture_lock_wait(f, 3, "k", "waiter", TTL_MS, WAIT_MS));
+}
+
 /* The first waiter's votes arrive, and neither the answers nor its ABORT do. */
 static void promise_in_the_way_is_asked_about(void **state)
 {
@@ -231,6 +281,9 @@ int main(void)
 		cmocka_unit_test(vote_on_a_repetition_is_aborted),
 		cmocka_unit_test(loss_does_not_slow_the_next_repetition),
 		cmocka_unit_test(slow_release_is_repeated_soon),
+		cmocka_unit_test(turn_is_repeated_as_soon_after_earlier_losses),
+		cmocka_unit_test(question_to_the_owner_is_repeated),
+		cmocka_unit_test(late_report_shuts_no_free_key),
 		cmocka_unit_test(promise_in_the_way_is_asked_about),
 		cmocka_unit_test(later_waiter_rests_behind_the_next_holder),
 		cmocka_unit_test(busy_node_repeats_more_seldom),

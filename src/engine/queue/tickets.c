@@ -106,9 +106,15 @@ static void ticket_free(struct engine *e, struct ticket *t)
 	e->tickets.free = ref_of(e, t);
 }
 
+/* T_again without the round trips of this node, which say nothing of the waiter's. */
+static uint64_t repeat_ns(const struct engine *e)
+{
+	return REPEAT_MS * NS_PER_MS + repeat_load_ns(e);
+}
+
 uint64_t ticket_pause_ns(const struct engine *e, uint8_t *tries)
 {
-	uint64_t most_ns = REPEAT_MS * NS_PER_MS + repeat_load_ns(e);
+	uint64_t most_ns = repeat_ns(e);
 	*tries = (uint8_t)(*tries + (*tries < AGAIN_SHIFT_MAX));
 	uint64_t ns = AGAIN_MS * NS_PER_MS << *tries;
 	return ns < most_ns ? ns : most_ns;
@@ -128,7 +134,8 @@ static void wake_later(struct engine *e, struct ticket *t, bool ended)
 	t->state = TICKET_WOKEN;
 	if (ended || t->woken_ns == 0)
 		t->woken_ns = e->now.slow_ns;
-	due_at(e, t, e->now.slow_ns + patience_ns(e));
+	uint64_t pass_ns = t->woken_ns + patience_ns(e), again_ns = e->now.slow_ns + repeat_ns(e);
+	due_at(e, t, pass_ns > e->now.slow_ns && pass_ns < again_ns ? pass_ns : again_ns);
 	if (t->listed)
 		return;
 	t->listed = true;
@@ -249,7 +256,8 @@ void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool en
 	struct op *head = queue_head_of(e, hash, key);
 	bool here = head != NULL && (head->owner == 0 || head->owner == e->cfg.self);
 	bool parked = here && head->state == OPS_LOCK_PARKED;
-	if (!ticket_wake_first(e, hash, key, parked ? head->place : UINT64_MAX, ended)) {
+	bool tries = here && (head->state == OPS_LOCK_TRY || head->state == OPS_LOCK_BACKOFF);
+	if (!ticket_wake_first(e, hash, key, parked || tries ? head->place : UINT64_MAX, ended)) {
 		if (here)
 			queue_wake(e, head);
 	} else if (parked && ended && head->owner != 0) {
@@ -354,6 +362,8 @@ static void ticket_due(struct engine *e, struct ticket *t)
 		ticket_free(e, t);
 	} else if (e->now.slow_ns >= t->end_ns) {
 		leave(e, t);
+	} else if (t->state == TICKET_WOKEN && e->now.slow_ns < t->woken_ns + patience_ns(e)) {
+		wake_later(e, t, false);
 	} else if (t->state == TICKET_WOKEN) {
 		/* It does not come: the next one may. Or its TURN was lost. */
 		t->state = TICKET_PASSED;

@@ -43,7 +43,7 @@ static void ask_owner(struct engine *e, struct op *op)
 	round_reset(e, op);
 	op->asked = owner < e->cfg.n_masters ? (uint16_t)(1u << owner) : 0;
 	round_repeat(e, op, &m);
-	op_timer(e, op, try_due_ns(e, op));
+	wait_for_turn(e, op);
 }
 
 void ticket_owner_answered(struct engine *e, struct op *op)
@@ -52,6 +52,8 @@ void ticket_owner_answered(struct engine *e, struct op *op)
 	bool holds = op->verdicts[owner] == VERDICT_LIVE && !(op->flags[owner] & MSG_UNCONFIRMED);
 	if (holds && op->saw_end)
 		op_run_later(e, op);
+	op->saw_end = false;
+	wait_for_turn(e, op);
 }
 
 static void look_at_last(struct engine *e, struct op *op)
