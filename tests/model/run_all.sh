@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Re-check the models behind src/engine/protocol.md with spin; one core, one scope at a time.
 # usage: run_all.sh            everything but the large scopes; writes results.txt and traces/
-#        run_all.sh --quick    the smallest scope of each model and some mutations: 2 minutes
+#        run_all.sh --quick    the smallest scope of each model and some mutations: a minute or two
 #        run_all.sh --large    the large scopes, hours, 14 GB; writes results_large.txt
 #        run_all.sh LABEL...   only these scopes
 # Exit status: 0 when every line is as expected, 1 when one is not, 3 when spin or gcc is missing.
@@ -243,6 +243,9 @@ trap 'exit 130' INT TERM
 case $mode in
 full) results=results.txt TRACES=$work ;;
 large) results=results_large.txt CPU=3600 HASH=27 ;;
+quick) # a small scope takes longer to optimise than to search
+	results=/dev/null
+	export OPTIMISE=-Og ;;
 *) results=/dev/null ;;
 esac
 say() { printf '%s\n' "$1" | tee -a "$work/results"; }
