@@ -133,14 +133,14 @@ def processor():
     return names[0] if names else platform.machine()
 
 
-def head(args, result, busy_before, seconds):
+def head(args, result, busy_before, stolen, seconds):
     lines = ["# locker beside others", "",
              f"- {time.strftime('%Y-%m-%d')}, {processor()}, {os.cpu_count()} processors, Linux {platform.release()}",
              f"- servers on processor {args.server_cores}, load on {args.load_cores}; medians of "
              f"{args.rounds} rounds of {args.seconds:g} s, with the range; {seconds:.0f} s in all",
-             f"- processors busy before: {busy_before:.0%}" + (
+             f"- processors busy before: {busy_before:.0%}; time taken by the host meanwhile: {stolen:.0%}" + (
                  " – **others are at work: do not rely on these figures**"
-                 if busy_before > 0.1 else ""),
+                 if max(busy_before, stolen) > 0.1 else ""),
              f"- built here{', guided by a profile as the packages are' if builds.is_guided(servers.BUILD) else ''}: "
              f"{builds.said('git', '-C', builds.ROOT, 'describe', '--always', '--dirty').strip()}",
              *(f"- {c.title}: {' and '.join(map(builds.origin, c.needs))}"
@@ -148,9 +148,9 @@ def head(args, result, busy_before, seconds):
     return lines + [f"- {remark}" for remark in result.remarks]
 
 
-def write(args, result, busy_before, seconds):
+def write(args, result, busy_before, stolen, seconds):
     """The text of report.md."""
-    lines = head(args, result, busy_before, seconds)
+    lines = head(args, result, busy_before, stolen, seconds)
     for group, heading in HEADINGS.items():
         if all(c.group != group for c in result.taking_part):
             continue
