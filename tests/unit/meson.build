@@ -186,7 +186,7 @@ foreach t : unit_tests
     is_script = t[1].length() == 1 and t[0] not in computing
     program = executable('test_' + t[0], t[1], dependencies: [cmocka] + t[2], include_directories: inc,
         override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
-    test(t[0], program, suite: 'unit', timeout: 120)
+    test(t[0], program, suite: 'unit', timeout: 120, priority: t[0] in computing ? 1 : 0)
     if t[0] in by_tls
         test(t[0] + '_by_tls', program, suite: 'unit', timeout: 120, depends: certs,
             env: {'LOCKER_TEST_BY_TLS': meson.current_build_dir()})
