@@ -92,7 +92,8 @@ uint64_t trouble_lenience(const struct world *w, bool more_faults)
 uint64_t trouble_print(const struct world *w)
 {
 	uint64_t script_end = run.start + run.scenario->ms * MS;
-	uint64_t print = run.traits.waiters && waits_were_long(w);
+	/* A crowded run is not asked about its waits, whichever of them its troubles excuse. */
+	uint64_t print = run.traits.waiters && !run.crowded && waits_were_long(w);
 	for (unsigned i = 0; i < run.troubles; i++) {
 		const struct trouble *t = &run.trouble[i];
 		bool waited_for = t->end > script_end && t->end < script_end + 10 * SEC;
