@@ -434,6 +434,13 @@ class Cluster:
             self.wait_known(node, member)
         return node
 
+    def add_coordinator(self):
+        """One more, that can serve clients: a member knows a node before that reaches a majority."""
+        node = self.add_node()
+        with node.client() as client:
+            eventually(lambda: not isinstance(client.cmd("LAG"), RespError), f"node {node.id} reaches a majority")
+        return node
+
     def wait_known(self, node, by):
         def known():
             with by.client() as client:
