@@ -504,3 +504,15 @@ bool raw_receive(struct raw *r, struct frame_header *ret)
 	buf_drop_front(in, ret->frame_bytes);
 	return true;
 }
+
+int world_setup(void **state)
+{
+	world_ns = 50000 * MS;
+	return 0;
+}
+
+int world_teardown(void **state)
+{
+	world_reset();
+	return 0;
+}

@@ -108,3 +108,7 @@ void raw_msg(struct raw *r, const char *key, uint16_t slot);
 void raw_send(struct raw *r);
 /* The next frame that the node sent; false: none. */
 bool raw_receive(struct raw *r, struct frame_header *ret);
+
+/* For cmocka, before and after each test. */
+int world_setup(void **state);
+int world_teardown(void **state);

@@ -8,18 +8,6 @@
 #include "base/log.h"
 #include "peers_world.h"
 
-static int setup(void **state)
-{
-	world_ns = 50000 * MS;
-	return 0;
-}
-
-static int teardown(void **state)
-{
-	world_reset();
-	return 0;
-}
-
 static void tell_config(struct node *n, unsigned thread, uint64_t epoch)
 {
 	struct membership m = members_of_epoch(epoch);
@@ -580,7 +568,7 @@ static void test_shard_config_reports_progress(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_peers_config_other_epoch_keeps_the_link),
 		T(test_peers_config_garbage_of_another_epoch),

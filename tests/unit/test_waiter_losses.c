@@ -66,17 +66,27 @@ static void lost_trylock_is_repeated_soon(void **state)
 	lose_until_served(FAR, 0, MSG_TRYLOCK);
 }
 
-static void waiter_does_without_an_owner_that_missed_the_release(void **state)
+/* The node that releases has no link to one master, and the waiter's READs to that one are lost for
+ * @lost_ms. */
+static void release_past_a_master(unsigned lost_ms)
 {
-	(void)state;
 	for (unsigned cut_off = 1; cut_off <= MASTERS; cut_off++) {
 		unsigned holder_at = cut_off % MASTERS + 1, waiter_at = holder_at % MASTERS + 1;
 		uint64_t waiter;
 		struct fixture *f = with_waiter(holder_at, waiter_at, &waiter);
 		fixture_link(f, holder_at, cut_off, false);
+		fixture_lose(f, waiter_at, cut_off, MSG_READ);
 		release(f, holder_at, "holder");
+		fixture_run_ms(f, lost_ms);
+		fixture_let_go(f);
 		assert_served(f, waiter);
 	}
+}
+
+static void waiter_does_without_an_owner_that_missed_the_release(void **state)
+{
+	(void)state;
+	release_past_a_master(0);
 }
 
 static void next_waiter_of_a_node_does_without_that_owner_too(void **state)
@@ -172,17 +182,7 @@ static void turn_is_repeated_as_soon_after_earlier_losses(void **state)
 static void question_to_the_owner_is_repeated(void **state)
 {
 	(void)state;
-	for (unsigned cut_off = 1; cut_off <= MASTERS; cut_off++) {
-		unsigned holder_at = cut_off % MASTERS + 1, waiter_at = holder_at % MASTERS + 1;
-		uint64_t waiter;
-		struct fixture *f = with_waiter(holder_at, waiter_at, &waiter);
-		fixture_link(f, holder_at, cut_off, false);
-		fixture_lose(f, waiter_at, cut_off, MSG_READ);
-		release(f, holder_at, "holder");
-		fixture_run_ms(f, SERVED_MS);
-		fixture_let_go(f);
-		assert_served(f, waiter);
-	}
+	release_past_a_master(SERVED_MS);
 }
 
 /* Two masters compare with the third, whose report of the lock arrives after its release. Danger:
