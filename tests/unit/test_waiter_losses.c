@@ -258,7 +258,8 @@ static double repetitions(unsigned keys)
 		(void)snprintf(key, sizeof key, "k%u", i);
 		(void)fixture_lock_wait(f, FAR, key, "v", TTL_MS, WAIT_MS);
 	}
-	fixture_run_ms(f, ATTEMPT_MS - 2 * AT_ONCE_MS);
+	fixture_run_ms(f, 920);
+	assert_int_equal(fixture_stats(f, FAR).waiters, keys);
 	fixture_free(f);
 	return (double)trylocks / MASTERS / keys - 1;
 }
@@ -267,7 +268,7 @@ static void busy_node_repeats_more_seldom(void **state)
 {
 	(void)state;
 	assert_true(repetitions(1) == 9);
-	assert_true(repetitions(1000) <= 8);
+	assert_true(repetitions(500) == 8);
 }
 
 int main(void)
