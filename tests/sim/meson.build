@@ -49,9 +49,9 @@ test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
-place_sources = files('place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
+place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
     'place/main.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
-    'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/waits.c',
+    'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'linear.c',
     'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'saved.c', 'spaced.c', 'trace.c', 'world.c')
 # Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.

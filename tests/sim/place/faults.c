@@ -109,6 +109,7 @@ static enum fault_kind fault_at(struct world *w, unsigned kind, unsigned from, u
 			continue;
 		run.struck++;
 		run.striking = trouble_begins(w, TROUBLE_FAULT);
+		variant_struck(w, run.plan->f[i]);
 		run.last_struck = run.points;
 		run.struck_at = w->now;
 		TRACE(w, "*** %s: %s", point_text(p, text), faults[run.plan->f[i].kind].name);
@@ -278,9 +279,10 @@ void fault_stepped(struct world *w, unsigned id, const struct event *ev)
 		return;
 	uint64_t attempt = n->cfg.attempt_ms * MS, lasts = attempt * 9 / 4;
 	enum fault_kind fault = fault_at(w, event_kind(ev), 0, id);
-	switch (fault) {
-	case FAULT_KINDS:
+	if (fault == FAULT_KINDS)
 		return;
+	variant_node_struck(w, id, fault);
+	switch (fault) {
 	case CRASH:
 		node_crash_for(w, id, 100000);
 		break;

@@ -16,7 +16,7 @@ struct fingerprint fingerprint_take(struct world *w, uint64_t salt);
 /* The bytes that are hashed. */
 struct print {
 	size_t len;
-	uint8_t bytes[1 << 18];
+	uint8_t bytes[1 << 20];
 };
 
 static inline void print_bytes(struct print *p, const void *from, size_t len)

@@ -17,7 +17,8 @@ static const char help[] =
 	"...\n"
 	"The same scenario and faults give the same run.\n"
 	"\n"
-	"  --scenario NAME,...  these scenarios (all)\n"
+	"  --scenario NAME,...  these scenarios (all); NAME~N: variant N of it\n"
+	"  --variants FROM-TO   these variants of each: other times, other nodes (0: as written)\n"
 	"  --depth N            most faults in a run, at most 4 (1)\n"
 	"  --fixed-masters      only scenarios in which the masters stay the same\n"
 	"  --masters 3|5        of the cluster (3, unless the scenario has more)\n"
@@ -52,6 +53,7 @@ static const char help[] =
 struct arguments {
 	struct search search;
 	const char *scenarios, *faults, *mutant, *table;
+	uint32_t first_variant, last_variant;
 	bool trace, points, fixed_masters;
 };
 
@@ -63,21 +65,28 @@ static _Noreturn void usage(const char *what, const char *value)
 	_exit(RUN_USAGE);
 }
 
-static bool is_in(const char *list, const char *name)
+/* NAME or NAME~N, up to a comma or the end. NULL: there is none. */
+static const struct scenario *scenario_named(const char *name)
 {
-	size_t len = strlen(name);
-	for (const char *at = list; at != NULL; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL)
-		if (strncmp(at, name, len) == 0 && (at[len] == ',' || at[len] == '\0'))
-			return true;
-	return list == NULL;
-}
-
-static const struct scenario *scenario_named(const char *name, size_t len)
-{
+	size_t len = strcspn(name, "~,");
+	unsigned long variant = 0;
+	if (name[len] == '~') {
+		char *end;
+		variant = strtoul(name + len + 1, &end, 10);
+		if (variant == 0 || variant > UINT32_MAX || (*end != ',' && *end != '\0'))
+			return NULL;
+	}
 	for (const struct scenario *s = scenarios; s->name != NULL; s++)
 		if (strlen(s->name) == len && memcmp(s->name, name, len) == 0)
-			return s;
+			return scenario_variant(s, (uint32_t)variant);
 	return NULL;
+}
+
+/* What follows the first name of a list; NULL: nothing. */
+static const char *next_name(const char *names)
+{
+	const char *comma = strchr(names, ',');
+	return comma != NULL && comma[1] != '\0' ? comma + 1 : NULL;
 }
 
 /* ---- one run ---- */
@@ -175,7 +184,7 @@ static bool check_row(char *row, const struct arguments *from)
 	char *rest = row;
 	a.mutant = strsep(&rest, " ");
 	const char *name = rest != NULL ? strsep(&rest, " ") : "";
-	const struct scenario *s = scenario_named(name, strlen(name));
+	const struct scenario *s = scenario_named(name);
 	if (s == NULL || rest == NULL)
 		usage("a row of the table is RULE SCENARIO FAULTS, not ", row);
 	a.faults = rest;
@@ -263,13 +272,27 @@ static void parse_part(struct search *s, char *text)
 		usage(wanted, parts);
 }
 
-static void check_names(const char *names)
+static void parse_variants(struct arguments *a, char *text)
 {
-	for (const char *at = names; at != NULL && *at != '\0';) {
-		size_t len = strcspn(at, ",");
-		if (scenario_named(at, len) == NULL)
+	static const char wanted[] = "--variants is FROM-TO, the lower number first, not ";
+	char *last = strchr(text, '-');
+	if (last == NULL)
+		usage(wanted, text);
+	*last++ = '\0';
+	a->first_variant = (uint32_t)number(wanted, text, 1u << 30);
+	a->last_variant = (uint32_t)number(wanted, last, 1u << 30);
+	if (a->last_variant < a->first_variant)
+		usage(wanted, last);
+}
+
+static void check_names(const struct arguments *a)
+{
+	for (const char *at = a->scenarios; at != NULL; at = next_name(at)) {
+		const struct scenario *s = scenario_named(at);
+		if (s == NULL)
 			usage("there is no such scenario, --list names them: ", at);
-		at += len + (at[len] == ',');
+		if (s->varied && a->last_variant != 0)
+			usage("--variants are of a scenario as it is written, not of ", s->name);
 	}
 }
 
@@ -281,7 +304,7 @@ static void parse(struct arguments *a, int argc, char **argv)
 		{"whole", 0, NULL, 'w'}, {"first", 0, NULL, '1'}, {"progress", 0, NULL, 'P'},
 		{"mutant", 1, NULL, 'm'}, {"faults", 1, NULL, 'f'}, {"trace", 0, NULL, 't'},
 		{"points", 0, NULL, 'p'}, {"table", 1, NULL, 'T'}, {"list", 0, NULL, 'l'},
-		{"all", 0, NULL, 'A'}, {"help", 0, NULL, 'h'}, {0}};
+		{"all", 0, NULL, 'A'}, {"variants", 1, NULL, 'V'}, {"help", 0, NULL, 'h'}, {0}};
 	int c;
 	*a = (struct arguments){.search = {.depth = 1,
 					.masters = 3,
@@ -305,6 +328,8 @@ static void parse(struct arguments *a, int argc, char **argv)
 				number("--seconds takes a number, not ", optarg, 1u << 30);
 		else if (c == 'n')
 			parse_part(&a->search, optarg);
+		else if (c == 'V')
+			parse_variants(a, optarg);
 		else if (c == 'w')
 			a->search.whole = true;
 		else if (c == '1')
@@ -333,11 +358,21 @@ static void parse(struct arguments *a, int argc, char **argv)
 		usage("this is no option: ", argv[optind]);
 	if (a->search.masters != 3 && a->search.masters != 5)
 		usage("--masters is 3 or 5", "");
-	check_names(a->scenarios);
+	check_names(a);
 	if ((a->trace || a->points) && a->faults == NULL)
 		usage("--trace and --points are of one run: give its --faults, or none", "");
 	if (a->faults != NULL && (a->scenarios == NULL || strchr(a->scenarios, ',') != NULL))
 		usage("--faults are those of one --scenario", "");
+}
+
+/* Returns the worst status so far. */
+static int run_variant(const struct scenario *s, uint32_t n, const struct arguments *a, int worst)
+{
+	bool left_out = (a->fixed_masters && s->membership) || (n != 0 && s->exact);
+	if (left_out || (a->search.first_only && worst != RUN_OK))
+		return worst;
+	int status = in_a_child(a->faults != NULL ? run_once : run_all, scenario_variant(s, n), a);
+	return status > worst ? status : worst;
 }
 
 int main(int argc, char **argv)
@@ -348,13 +383,12 @@ int main(int argc, char **argv)
 	log_set_level(LOG_ERROR);
 	if (a.table != NULL)
 		return check_table(&a);
-	for (const struct scenario *s = scenarios; s->name != NULL; s++) {
-		if (!is_in(a.scenarios, s->name) || (a.fixed_masters && s->membership))
-			continue;
-		int status = in_a_child(a.faults != NULL ? run_once : run_all, s, &a);
-		worst = status > worst ? status : worst;
-		if (a.search.first_only && worst != RUN_OK)
-			break;
+	for (uint32_t n = a.first_variant; n <= a.last_variant; n++) {
+		for (const char *at = a.scenarios; at != NULL; at = next_name(at))
+			worst = run_variant(scenario_named(at), n, &a, worst);
+		for (const struct scenario *s = scenarios; a.scenarios == NULL && s->name != NULL;
+			s++)
+			worst = run_variant(s, n, &a, worst);
 	}
 	return worst;
 }

@@ -165,6 +165,9 @@ struct scenario {
 	bool membership;    /* the masters change, or there are replicas */
 	uint32_t without; /* a bit per fault_kind that is not placed: too few masters would be left
 			   * that know the lock */
+	bool varied;      /* not as it is written: variants.c */
+	bool exact;       /* it has no variants */
+	bool drawn;       /* its variants are scripts of their own: drawn.c */
 	bool unslewed;    /* BOOTTIME runs like RAW; else it differs by 5 % */
 	uint16_t attempt_ms;            /* 0: SHORT_ATTEMPT_MS */
 	uint16_t max_lease_ms;          /* 0: 400 */
@@ -177,8 +180,26 @@ extern const struct scenario scenarios[]; /* the last one has no name */
 /* What follows from the acts of a scenario. */
 struct traits {
 	unsigned keys;
-	bool replicas, waiters, stops, lingers;
+	bool replicas, changes, waiters, stops, lingers;
 };
+
+/* ---- drawn.c ---- */
+
+enum { ACTS_MAX = 24 };
+
+/* Draws the cluster of @s, and its @acts. */
+void scenario_draw(struct prng *rng, struct scenario *s, struct act acts[ACTS_MAX]);
+
+/* ---- variants.c ---- */
+
+/* The same number gives the same variant; 0: @s itself. Valid until the next call. */
+const struct scenario *scenario_variant(const struct scenario *s, uint32_t number);
+/* A variant may have a moment at which a single fault does what protocol.md 4 describes. If this is
+ * one, the run is crowded. To be called before @fault strikes node @id. */
+void variant_node_struck(struct world *w, unsigned id, enum fault_kind fault);
+/* Notes what else of that section excuses a wait: a node misses a change of the masters, or a
+ * master begins a lease late. To be called when the trouble of @f has begun. */
+void variant_struck(const struct world *w, struct placed f);
 
 /* ---- script.c: clients and operators do what the scenario says ---- */
 
@@ -202,6 +223,7 @@ enum trouble_kind {
 
 struct trouble {
 	uint64_t begin, end;
+	uint64_t aftermath_ns; /* waiters may wait so much longer: variants.c */
 	enum trouble_kind kind;
 };
 
@@ -241,7 +263,8 @@ struct run {
 	struct trouble trouble[TROUBLES_MAX];
 	unsigned troubles;
 	uint64_t extended_at[CLIENTS_MAX]; /* first EXTEND that succeeded after the last fault */
-	bool crowded; /* a fault struck before the one before it was repaired */
+	bool crowded;            /* a fault struck before the one before it was repaired */
+	uint64_t leases_late_ns; /* a master may have begun a lease so late: variants.c */
 	struct muted muted[PLAN_MAX];
 	/* The points that came by, in order. */
 	uint16_t nth[POINT_KINDS][NODES_MAX + 1][NODES_MAX + 1];

@@ -201,7 +201,7 @@ enum verdict_of_run run_to_end(void)
 		run.merged = !run_script(w);
 		if (run.merged)
 			return RUN_OK;
-		if (!w->over && run.plan->n == 0 && run.refused)
+		if (!w->over && run.plan->n == 0 && run.refused && !run.scenario->varied)
 			violation(w, RUN_STUCK,
 				"refused: nothing went wrong, and a client waited in vain");
 		if (!w->over)

@@ -289,6 +289,7 @@ const struct scenario scenarios[] = {
 			{0}}},
 	{"missed-promise", "the same, where the master has missed the CONFIRM, too", .ms = 1900,
 		.far = 2, .faults_ms = 20, .max_lease_ms = 4000,
+		.exact = true, /* a real master would compare its locks after so long a silence */
 		.acts = ACTS{{0, A, LOCK, 1, 4000}, {2, OPERATOR, ISOLATE, 3, 1300},
 			{5, A, RELEASE, 1}, {1750, OPERATOR, RESTART, 2}, {0}}},
 	{"missed-by-two", "two of five masters miss a release; then another one is away",
@@ -402,4 +403,9 @@ const struct scenario scenarios[] = {
 		.acts = ACTS{{0, OPERATOR, ISOLATE, 3, 12}, {4, A, LOCK, 1, 100},
 			{30, OPERATOR, ISOLATE, 1, 60}, {34, A, EXTEND, 1, 3000}, {900, B, READ, 2},
 			{920, OPERATOR, RESTART, 2}, {1100, B, READ, 3}, {0}}},
+	{"drawn", "nothing happens; but each variant is a script of its own, drawn at random",
+		.ms = 10, .drawn = true,
+		.without =
+			1u << HANGUP, /* the judges miss what is granted to clients that are gone */
+		.acts = ACTS{{0}}},
 	{0}};

@@ -354,6 +354,7 @@ struct traits script_traits(const struct scenario *s)
 	for (const struct act *a = s->acts; a->what != END; a++) {
 		t.keys = a->key < t.keys ? t.keys : a->key + 1U;
 		t.replicas |= a->replicas != 0;
+		t.changes |= a->what == SETNODES && (a->joins | a->leaves) != 0;
 		t.stops |= a->what == SHUTDOWN || a->what == LINGER;
 		t.lingers |= a->what == LINGER;
 		t.waiters |= a->what == LOCK_WAIT;

@@ -51,7 +51,7 @@ unsigned trouble_begins(const struct world *w, enum trouble_kind kind)
 		run.crowded |= had_any(kind) && !is_repaired(w, kind);
 	if (kind == TROUBLE_FAULT)
 		memset(run.extended_at, 0, sizeof run.extended_at);
-	run.trouble[run.troubles] = (struct trouble){w->now, w->now, kind};
+	run.trouble[run.troubles] = (struct trouble){.begin = w->now, .end = w->now, .kind = kind};
 	return run.troubles++;
 }
 
@@ -97,10 +97,10 @@ uint64_t trouble_print(const struct world *w)
 	for (unsigned i = 0; i < run.troubles; i++) {
 		const struct trouble *t = &run.trouble[i];
 		bool waited_for = t->end > script_end && t->end < script_end + 10 * SEC;
-		bool excuses = t->kind == TROUBLE_RESTART ||
+		bool excuses = t->kind == TROUBLE_RESTART || t->aftermath_ns != 0 ||
 			       (t->kind != TROUBLE_FAULT && run.traits.waiters);
 		if (waited_for || excuses)
 			print = hash_mix(print, t->end);
 	}
-	return print;
+	return print + run.leases_late_ns;
 }

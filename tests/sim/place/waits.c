@@ -39,7 +39,8 @@ static uint64_t holds_until(const struct world *w, const struct record *r)
 		r->done && r->outcome != OUT_HELD && (r->optional || r->outcome == OUT_NOQUORUM);
 	if (!lends || (!granted && !maybe))
 		return 0;
-	uint64_t end = latest_end(r->end, r->ttl_ms), released = released_at(w, r);
+	uint64_t end = latest_end(r->end + run.leases_late_ns, r->ttl_ms),
+		 released = released_at(w, r);
 	return released < end ? released : end;
 }
 
@@ -63,9 +64,9 @@ static uint64_t waited_in_vain(const struct world *w, const struct record *r)
 	uint64_t end = r->done ? r->end : w->now;
 	uint64_t free_at = waits_held_until(w, r->key, end);
 	free_at = r->begin > free_at ? r->begin : free_at;
-	for (unsigned t = 0; t < run.troubles; t++)
-		if (run.trouble[t].begin < end && run.trouble[t].end > free_at)
-			free_at = run.trouble[t].end;
+	for (const struct trouble *t = run.trouble; t < run.trouble + run.troubles; t++)
+		if (t->begin < end && t->end + t->aftermath_ns > free_at)
+			free_at = t->end + t->aftermath_ns;
 	return end > free_at ? end - free_at : 0;
 }
 
@@ -107,7 +108,7 @@ void waits_check(struct world *w)
 				"waiter: client %u waits for key %u, which has been free for "
 				"%" PRIu64 " ms",
 				r->client, r->key, ns / MS);
-		if (run.plan->n == 0 && run.troubles == 0)
+		if (run.plan->n == 0 && run.troubles == 0 && !run.scenario->varied)
 			check_order(w, r);
 	}
 }
