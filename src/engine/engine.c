@@ -328,6 +328,8 @@ static void on_msg(struct engine *e, uint8_t from, const struct msg *m, uint64_t
 		master_confirm(e, hash, m);
 	else if ((SELDOM >> m->type & 1) != 0)
 		on_seldom_msg(e, from, m);
+	else if (m->type == MSG_RELEASE && m->node != 0)
+		release_pass_on(e, m);
 	else if (master_handle(e, hash, m, &reply) && m->req != 0)
 		send_vote(e, from, m, hash, &reply);
 }

@@ -41,7 +41,8 @@ static inline int version_cmp(struct version a, struct version b)
 
 enum msg_type {
 	MSG_TRYLOCK = 1, /* key uid lease_ms node value name [prev] */
-	MSG_RELEASE,     /* key uid [b: guard] */
+	MSG_RELEASE,     /* key uid [b: guard] [node: pass it on to that master. Older nodes take
+			  * it for a repetition] */
 	MSG_ABORT,       /* key uid */
 	MSG_CONFIRM,     /* key uid */
 	MSG_QUERY,       /* key uid: master asks the coordinator incarnation */

@@ -51,6 +51,8 @@ enum mutant {
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
 	MUTANT_RELEASE_SLOW,      /* it is first repeated after T_att */
+	MUTANT_RELEASE_DIRECT,    /* it goes by no other master where a link has failed */
+	MUTANT_RELEASE_ONE_EPOCH, /* a new configuration ends its repetition */
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
 	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */

@@ -266,6 +266,8 @@ static void released_lock_does_not_come_back(void **state)
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "x")), OUT_OK);
 	fixture_cut(f, 1, 4, false);
 	fixture_cut(f, 1, 5, false);
+	fixture_lose(f, 1, 4, MSG_RELEASE);
+	fixture_lose(f, 1, 5, MSG_RELEASE);
 	assert_int_equal(fixture_stats(f, 4).leases, 1);
 	fixture_change_masters(f, &m, 0, 3);
 	assert_int_equal(fixture_stats(f, 4).leases, 0);

@@ -69,6 +69,7 @@ static void settled_and_not_voting(void **state)
 	assert_int_equal(fixture_stats(f, 3).slots_voting, fixture_stats(f, 3).slots - 1);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "x")), OUT_OK);
 	assert_int_equal(fixture_lock_at_last(f, 1, "a", "y", 60000), OUT_OK);
+	fixture_lose(f, 1, 3, MSG_RELEASE);
 	m = fixture_next(&m, 0, 2);
 	fixture_config_all(f, &m);
 	fixture_run_ms(f, 100);
@@ -162,6 +163,7 @@ static void lock_older_than_the_machine(void **state)
 	assert_int_equal(fixture_lock_at_last(f, 2, "a", "y", 60000), OUT_OK);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "a", "y")), OUT_OK);
 	cut_off(f, 4, false);
+	fixture_lose(f, 0, 4, MSG_RELEASE);
 	fixture_change_masters(f, &m, 0, 1);
 	fixture_change_masters(f, &m, 0, 2);
 	fixture_missed(f, 3);
@@ -245,6 +247,7 @@ static void vote_and_two_changes_at_once(void **state)
 		fixture_config(f, id, &two_less);
 	f->lose = NULL;
 	fixture_let_go(f);
+	fixture_lose(f, 1, 4, MSG_RELEASE);
 	assert_int_equal(fixture_stats(f, 4).promises, 1);
 	fixture_config(f, 4, &one_less);
 	fixture_config(f, 4, &two_less);
@@ -521,7 +524,6 @@ static void healed_before_its_slot_is_merged(void **state)
 	assert_int_equal(fixture_stats(f, 3).leases, 1);
 	fixture_lose(f, 1, 3, MSG_RELEASE);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, key, "x")), OUT_OK);
-	fixture_let_go(f);
 	f->lose = NULL;
 	fixture_change_masters(f, &m, 0, 1);
 	fixture_resync(f, 2);
@@ -630,7 +632,6 @@ static void reports_are_not_passed_on(void **state)
 	assert_int_equal(fixture_lock_at_last(f, 1, "a", "x", 60000), OUT_OK);
 	fixture_lose(f, 1, 3, MSG_RELEASE);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "x")), OUT_OK);
-	fixture_let_go(f);
 	fixture_lose_reply(f, 2, 1, MSG_SYNC);
 	fixture_delay(f, 2, 1, MSG_SYNC);
 	m = fixture_next(&m, 4, 0);

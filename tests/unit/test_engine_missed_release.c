@@ -117,6 +117,7 @@ static void test_tokens_rise_while_masters_leave(void **state)
 	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
 	uint64_t token = fixture_result(f, tag)->r.token;
 	fixture_let_go(f);
+	fixture_lose(f, 2, 3, MSG_RELEASE);
 	/* 4 leaves. 1 and 2 are in sync at once, 3 takes longer; meanwhile the later lock expires.
 	 */
 	f->lose = lose_reports_to_3;

@@ -11,6 +11,11 @@ static uint16_t own_bit(const struct engine *e)
 	return e->masters.self_index == NO_MASTER ? 0 : (uint16_t)(1u << e->masters.self_index);
 }
 
+static uint16_t unlinked_masters(const struct engine *e)
+{
+	return (uint16_t)(((1u << e->cfg.n_masters) - 1) & ~(e->masters.links_up | own_bit(e)));
+}
+
 bool release_is_of(const struct engine *e, const struct op *op, uint64_t token, struct bytes value)
 {
 	if (op->has_token && op->token != token)
@@ -146,6 +151,31 @@ static uint16_t to_be_told(const struct engine *e, const struct op *op)
 	return mask & (uint16_t)~own_bit(e);
 }
 
+/* Only the link between this node and the masters of @mask may have failed. So another master is
+ * asked to pass the RELEASE on to each of them. */
+static void send_by_detour(struct engine *e, const struct op *op, uint16_t mask)
+{
+	unsigned others = e->masters.links_up & ~(unsigned)mask & ~(unsigned)masters_silent(e);
+	for (unsigned i = 0; others != 0 && i < e->cfg.n_masters; i++) {
+		if (!(mask & (1u << i)))
+			continue;
+		struct msg m = {.type = MSG_RELEASE,
+			.node = e->cfg.masters[i],
+			.slot = op->slot,
+			.key = op_key(e, op),
+			.uid = op->uid};
+		send_node(e, e->cfg.masters[__builtin_ctz(others)], &m);
+	}
+}
+
+void release_pass_on(struct engine *e, const struct msg *m)
+{
+	uint8_t index = e->masters.index_of[m->node];
+	struct msg copy = {.type = MSG_RELEASE, .slot = m->slot, .key = m->key, .uid = m->uid};
+	if (index < e->cfg.n_masters)
+		send_masters(e, (uint16_t)(1u << index), &copy);
+}
+
 /* A master that has missed the release keeps its copy of the lock, and as queue owner wakes nobody.
  * If another one restarts and learns of that copy, the two refuse the free key until the lease
  * would have ended. The majority has sealed this grant, so nobody can take it up again, and a late
@@ -153,16 +183,24 @@ static uint16_t to_be_told(const struct engine *e, const struct op *op)
 void release_repeat(struct engine *e, struct op *op)
 {
 	CHECK_SLOW(op->state == OPS_RELEASED);
-	if (op->config != e->masters.configs) {
-		op_free(e, op);
-		return;
-	}
 	struct msg m = {.type = MSG_RELEASE, .uid = op->uid, .op_id = op->op_id};
 	round_repeat(e, op, &m);
+	if (!op->repeated)
+		send_by_detour(e, op, op->asked);
+	op->repeated = true;
 	if (e->now.fast_ns - op->t0_ns >= repeated_ns(e))
 		op_free(e, op);
 	else
 		op_timer(e, op, e->now.fast_ns + round_again_ns(e));
+}
+
+/* Masters are counted by their place in the configuration, so all are told again. */
+void release_repeat_to_all(struct engine *e, struct op *op)
+{
+	round_reset(e, op);
+	op->round = (op->round + 1) & ROUND_MASK;
+	op->asked = e->masters.links_up | unlinked_masters(e);
+	release_repeat(e, op);
 }
 
 /* Who has refused it, or does not vote yet, is told again. */
@@ -197,6 +235,8 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	r->votes = op->kind == OP_LAG ? op->quorum_seen : (uint8_t)acks;
 	r->commits = (uint8_t)acks;
 	r->held_ns = op->held_ns;
+	if (unlinked_masters(e) != 0)
+		send_by_detour(e, op, unacknowledged(e, op, unlinked_masters(e)));
 	uint16_t left = acks == e->cfg.n_masters ? 0 : unacknowledged(e, op, to_be_told(e, op));
 	if (left == 0 || outcome != OUT_OK || e->ops.n_released == REPEATED_MAX) {
 		op_free(e, op);

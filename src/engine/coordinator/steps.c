@@ -43,7 +43,7 @@ const struct op_steps op_steps[OP_STATES] = {
 	[OPS_PREPARE] = {prepare_start, prepare_answered, prepare_timeout, prepare_start},
 	[OPS_ACCEPT] = {update_start, accept_answered, prepare_timeout, prepare_start},
 	[OPS_RELEASE] = {release_start, release_answered, release_timer, release_voided},
-	[OPS_RELEASED] = {.answered = release_heard, .due = release_repeat},
+	[OPS_RELEASED] = {NULL, release_heard, release_repeat, release_repeat_to_all},
 	[OPS_READ] = {read_start, read_answered, read_timer, read_start},
 	[OPS_RETRY] = {.due = retry},
 	[OPS_WATCH] = {.start = watch_run, .due = wait_is_over},

@@ -92,7 +92,7 @@ struct op {
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
 	bool in_run, renews, polled,
 		called; /* called: LOCK WAIT was woken during its attempt, and tries once more */
-	bool repeated;  /* LOCK WAIT: the TRYLOCK of this attempt was sent again */
+	bool repeated;  /* the TRYLOCK of this attempt, or the RELEASE, was sent again */
 	bool saw_end; /* LOCK WAIT: since its last attempt a lock has ended here, and none begun */
 	bool has_ticket;     /* LOCK WAIT, parked: another node has acknowledged it */
 	bool handed;         /* LOCK WAIT: woken to send its attempt right behind the RELEASE */

@@ -1,0 +1,165 @@
+/* The node that releases does not reach a master. Danger: that master keeps its copy. As queue
+ * owner it wakes nobody, and its own clients find the free key shut until the lease would have
+ * ended. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+/* One of the masters is the queue owner of the key, so the tests try each. FAR is no master. */
+enum { MASTERS = 3, FAR = 4, NODES = 4, TTL_MS = 30000, WAIT_MS = 60000 };
+enum { AT_ONCE_MS = 10, SERVED_MS = 200, REPEATED_MS = 4100 };
+
+static struct fixture *with_lock(unsigned nodes, unsigned masters, unsigned holder_at)
+{
+	struct fixture *f = fixture_new_masters(nodes, masters, fixture_one_slot);
+	f->detours = true;
+	fixture_lock_ok(f, holder_at, "k", "holder", TTL_MS);
+	return f;
+}
+
+static void release(struct fixture *f, unsigned node)
+{
+	assert_int_equal(fixture_outcome(f, fixture_release(f, node, "k", "holder")), OUT_OK);
+}
+
+static void waiter_is_served_at_once_past_a_broken_link(void **state)
+{
+	(void)state;
+	for (unsigned cut_off = 1; cut_off <= MASTERS; cut_off++)
+		for (unsigned waiter_at = 1; waiter_at <= NODES; waiter_at++) {
+			unsigned holder_at = cut_off % MASTERS + 1;
+			struct fixture *f = with_lock(NODES, MASTERS, holder_at);
+			uint64_t waiter =
+				fixture_lock_wait(f, waiter_at, "k", "waiter", TTL_MS, WAIT_MS);
+			fixture_link(f, holder_at, cut_off, false);
+			fixture_run_ms(f, REPEATED_MS); /* no repetition waits for that link */
+			release(f, holder_at);
+			fixture_run_ms(f, AT_ONCE_MS);
+			assert_true(fixture_is_ok(f, waiter));
+			fixture_free(f);
+		}
+}
+
+/* A link that loses all messages passes for up, for seconds. */
+static void release_gets_past_a_link_that_loses_everything(void **state)
+{
+	(void)state;
+	struct fixture *f = with_lock(NODES, MASTERS, 1);
+	fixture_cut(f, 1, 2, true);
+	release(f, 1);
+	assert_int_equal(fixture_stats(f, 2).leases, 1);
+	fixture_run_ms(f, SERVED_MS);
+	assert_int_equal(fixture_stats(f, 2).leases, 0);
+	fixture_free(f);
+}
+
+static void release_reaches_two_of_five_masters(void **state)
+{
+	(void)state;
+	struct fixture *f = with_lock(5, 5, 3);
+	fixture_link(f, 3, 1, false);
+	fixture_link(f, 3, 5, false);
+	release(f, 3);
+	assert_int_equal(fixture_stats(f, 1).leases + fixture_stats(f, 5).leases, 0);
+	fixture_free(f);
+}
+
+static bool count_detours(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	*(unsigned *)f->lose_arg += m->type == MSG_RELEASE && m->node != 0;
+	return false;
+}
+
+/* @master_2 says what is wrong with that master; NULL: nothing. */
+static unsigned detours_of_a_release(void (*master_2)(struct fixture *f))
+{
+	unsigned detours = 0;
+	struct fixture *f = with_lock(NODES, MASTERS, 1);
+	f->lose = count_detours;
+	f->lose_arg = &detours;
+	if (master_2 != NULL)
+		master_2(f);
+	release(f, 1);
+	fixture_run_ms(f, REPEATED_MS);
+	fixture_free(f);
+	return detours;
+}
+
+static void hangs(struct fixture *f)
+{
+	fixture_pause(f, 2, true);
+}
+
+static void detour_is_taken_once_and_only_when_needed(void **state)
+{
+	(void)state;
+	assert_int_equal(detours_of_a_release(NULL), 0);
+	assert_int_equal(detours_of_a_release(hangs), 1);
+}
+
+/* Danger: the holder takes its lock up again after UNKNOWN, and the RELEASE lands after that. */
+static void release_without_a_majority_takes_no_detour(void **state)
+{
+	(void)state;
+	struct fixture *f = with_lock(5, 5, 1);
+	fixture_link(f, 1, 2, false);
+	fixture_lose(f, 1, 3, MSG_RELEASE);
+	fixture_lose(f, 1, 4, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, 1, "k", "holder");
+	fixture_run_ms(f, REPEATED_MS);
+	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_UNKNOWN);
+	for (unsigned id = 2; id <= 4; id++)
+		assert_int_equal(fixture_stats(f, id).leases, 1);
+	fixture_free(f);
+}
+
+static void release_for_a_node_that_is_no_master_is_dropped(void **state)
+{
+	(void)state;
+	static const uint8_t nodes[] = {2, FAR, NODE_ID_MAX};
+	struct fixture *f = with_lock(NODES, MASTERS, 1);
+	uint64_t sent = fixture_stats(f, 2).msgs_out;
+	for (unsigned i = 0; i < sizeof nodes; i++)
+		fixture_msg(f, 1, 2,
+			(struct msg){.type = MSG_RELEASE,
+				.node = nodes[i],
+				.key = bytes_str("k"),
+				.uid = {1, 1}});
+	assert_int_equal(fixture_stats(f, 2).msgs_out, sent);
+	fixture_free(f);
+}
+
+/* A replica is added, so no master learns anything. */
+static void repetition_outlives_a_new_configuration(void **state)
+{
+	(void)state;
+	struct fixture *f = with_lock(NODES, MASTERS, 1);
+	struct engine_members same = fixture_members(f, 1);
+	fixture_lose(f, 0, 2, MSG_RELEASE);
+	release(f, 1);
+	fixture_config_all(f, &same);
+	fixture_run_ms(f, SERVED_MS);
+	assert_int_equal(fixture_stats(f, 2).leases, 1);
+	fixture_let_go(f);
+	fixture_run_ms(f, SERVED_MS);
+	assert_int_equal(fixture_stats(f, 2).leases, 0);
+	assert_int_equal(fixture_stats(f, 1).ops, 0);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(waiter_is_served_at_once_past_a_broken_link),
+		cmocka_unit_test(release_gets_past_a_link_that_loses_everything),
+		cmocka_unit_test(release_reaches_two_of_five_masters),
+		cmocka_unit_test(detour_is_taken_once_and_only_when_needed),
+		cmocka_unit_test(release_without_a_majority_takes_no_detour),
+		cmocka_unit_test(release_for_a_node_that_is_no_master_is_dropped),
+		cmocka_unit_test(repetition_outlives_a_new_configuration),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
