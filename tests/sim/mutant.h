@@ -53,6 +53,7 @@ enum mutant {
 	MUTANT_RELEASE_SLOW,      /* it is first repeated after T_att */
 	MUTANT_RELEASE_DIRECT,    /* it goes by no other master where a link has failed */
 	MUTANT_RELEASE_ONE_EPOCH, /* a new configuration ends its repetition */
+	MUTANT_RELEASE_OF_LATER,  /* a master keeps its copy of the lock before */
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
 	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */
@@ -71,8 +72,11 @@ enum mutant {
 	MUTANT_WAITER_STAYS,        /* a watcher whose time is over */
 	MUTANT_TURN_ANY,            /* 2.9: whoever stands at the home is called, in no order */
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
+	MUTANT_STAND_PUTS_OFF,      /* each repetition makes the queue owner look later */
 	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
 	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
+	MUTANT_TRYLOCK_OF_WAITERS,  /* ... and so does a LOCK without WAIT, with its promises */
+	MUTANT_TRYLOCK_OF_OTHERS,   /* ... or the coordinator's own master is asked only once */
 	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
 	MUTANT_QUERY_LATE,       /* a promise that is in a client's way is asked about no sooner */
 	MUTANT_OWNER_TRUSTED,    /* a waiter waits for its turn while its master has no lock */
@@ -129,6 +133,7 @@ enum mutant {
 	MUTANT_HEAL_UNHEARD,         /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,            /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LONG,            /* a repaired lock lasts as long as the doubt before it */
+	MUTANT_HEAL_UNASKED,         /* one report of a comparison stops the vote on a key */
 	MUTANT_STOPPED_FORGETS,      /* what was released just before an orderly stop comes back */
 	MUTANT_LINGER_NEVER, /* a master stops before the others have repaired a young lock */
 	MUTANT_LINGER_VOTES, /* ... or votes for more locks until it stops */
@@ -144,6 +149,7 @@ enum mutant {
 	MUTANT_LEARN_REVIVES, /* what was released while a slot is learnt comes back */
 	MUTANT_JOINER_VOTES,  /* a new master votes with nothing in its memory */
 	MUTANT_REMOVED_VOTES, /* a master that was removed votes on */
+	MUTANT_REMOVED_DEAF,  /* ... or takes no ABORT, and holds up the others */
 	MUTANT_GATE_OFF,      /* the next change does not wait for the last one */
 	MUTANT_GATE_HASTY,    /* ... nor for the repairs after it */
 	MUTANT_CONFIG_VOLATILE, /* a promise about the next configuration is not written */

@@ -74,11 +74,11 @@ static struct msg trylock(const struct engine *e, const struct op *op)
 	};
 }
 
-/* The end of the attempt; for a waiter, the next repetition of its TRYLOCK. */
+/* The end of the attempt, or the next repetition of its TRYLOCK. */
 static uint64_t attempt_due_ns(const struct engine *e, const struct op *op)
 {
 	uint64_t end_ns = op->t0_ns + lock_window_ns(e, op);
-	uint64_t again_ns = op->in_queue ? e->now.fast_ns + round_again_ns(e) : end_ns;
+	uint64_t again_ns = e->now.fast_ns + round_again_ns(e);
 	return again_ns < end_ns ? again_ns : end_ns;
 }
 
@@ -473,7 +473,7 @@ static void stop_waiting(struct engine *e, struct op *op)
 	give_up(e, op, (enum outcome)op->refusal);
 }
 
-/* A message may be lost, and the key stay free while its waiter sits out the attempt. */
+/* A message may be lost. Nobody would get the key while this attempt keeps its promises. */
 static void attempt_timer(struct engine *e, struct op *op)
 {
 	uint64_t due_ns = attempt_due_ns(e, op);
@@ -486,7 +486,7 @@ static void attempt_timer(struct engine *e, struct op *op)
 	struct msg m = trylock(e, op);
 	op->repeated = true;
 	round_repeat(e, op, &m);
-	op_timer(e, op, due_ns);
+	round_self(e, op, &m, due_ns); /* its ceiling may have been too low for an answer */
 }
 
 void lock_timer(struct engine *e, struct op *op)

@@ -2,6 +2,9 @@
  * coordinates itself; a local request comes through the same door as a remote one. */
 #include "engine/master/master.h"
 
+/* After both of these the CONFIRM or ABORT of a promise is overdue. */
+enum { OVERDUE_MS = 50, OVERDUE_RTTS = 2 };
+
 /* Raise what is known of the key without granting anything: refusals and releases bind. */
 static void seal(struct engine *e, uint64_t hash, uint32_t ref, uint64_t n)
 {
@@ -72,11 +75,13 @@ static bool on_blocked(
 	return true;
 }
 
-/* A promise that has outlived its attempt keeps a client from the key: its ABORT may be lost. */
+/* An old promise keeps a client from the key: its ABORT may be lost. */
 static void ask_if_overdue(struct engine *e, uint32_t ref)
 {
 	const struct lease *l = lease_at(e, ref);
-	if ((l->flags & LEASE_UNCONFIRMED) && lease_held_ns(l, &e->now) >= e->attempt_ns)
+	uint64_t age_ns = lease_held_ns(l, &e->now);
+	bool overdue = age_ns >= OVERDUE_MS * NS_PER_MS && age_ns >= OVERDUE_RTTS * e->rtt_ns;
+	if ((l->flags & LEASE_UNCONFIRMED) && (overdue || age_ns >= e->attempt_ns))
 		promise_ask(e, ref);
 }
 
@@ -145,6 +150,8 @@ static bool on_release(
 	}
 	if (ref != 0 && lease_at(e, ref)->token > m->uid.n)
 		tell_value(e, lease_at(e, ref), reply); /* the client may mean this one */
+	else if (ref != 0 && lease_is_visible(lease_at(e, ref)))
+		promise_verify_now(e, ref); /* an earlier lock is over, and wakes no waiter */
 	if (e->repairs.used != 0)
 		repair_released(e, hash, m->uid);
 	if (m->op_id != 0)

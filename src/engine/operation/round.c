@@ -138,7 +138,8 @@ void round_self(struct engine *e, struct op *op, const struct msg *m, uint64_t d
 {
 	uint32_t round = op->round;
 	struct msg reply;
-	if (e->masters.self_index != NO_MASTER && (op->asked & (1u << e->masters.self_index)) &&
+	unsigned open = op->asked & ~(unsigned)op->answered;
+	if (e->masters.self_index != NO_MASTER && (open & (1u << e->masters.self_index)) &&
 		master_handle(e, op->hash, m, &reply))
 		take_answer(e, op, e->masters.self_index, &reply);
 	/* The local answer may have decided it: every end or new beginning counts the round up. */

@@ -351,7 +351,10 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 		t->state = TICKET_WAITS;
 		t->woken_ns = 0;
 	}
+	uint64_t planned_ns = t->due_ns;
 	look_again(e, t);
+	if (planned_ns != 0 && planned_ns < t->due_ns) /* repetitions must not put off a look */
+		due_at(e, t, planned_ns);
 	if (m->flags & MSG_UNTRIED)
 		ticket_wake_next(e, hash, m->key);
 }

@@ -59,10 +59,8 @@ void compare_settle(struct engine *e, const struct slot_job *j, uint32_t ref)
 		return;
 	bool old = l->since_ns < (int64_t)j->begun_ns;
 	bool few = l->reports + 1U < e->masters.blocking;
-	if (old && few && !(l->flags & LEASE_UNCONFIRMED)) {
-		lease_verify(e, ref);
-		promise_due(e, ref); /* at once: the next restart would spread the copy */
-	}
+	if (old && few && !(l->flags & LEASE_UNCONFIRMED))
+		promise_verify_now(e, ref); /* the next restart would spread the copy */
 	l->reports = 0;
 }
 

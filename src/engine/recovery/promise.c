@@ -162,6 +162,12 @@ void promise_due(struct engine *e, uint32_t ref)
 	promise_ask(e, ref);
 }
 
+void promise_verify_now(struct engine *e, uint32_t ref)
+{
+	lease_verify(e, ref);
+	ask_fellows(e, ref);
+}
+
 /* So many hold the instance that the others cannot rule it out: there is nothing to verify, and
  * other entries need the probe. */
 static void note_holder(struct engine *e, struct probe *p, uint16_t by)

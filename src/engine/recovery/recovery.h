@@ -109,6 +109,8 @@ void repairs_tick(struct engine *e);
 void promises_init(struct engine *e);
 /* The time of such an entry has come: ask the coordinator, then the other masters. */
 void promise_due(struct engine *e, uint32_t ref);
+/* Ask the other masters at once whether they hold this lock. */
+__attribute__((cold)) void promise_verify_now(struct engine *e, uint32_t ref);
 /* A young lock or promise: if its coordinator may be gone, let the other masters vote for it, too.
  */
 void promise_pass_on(struct engine *e, uint32_t ref);

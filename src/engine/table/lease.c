@@ -189,7 +189,8 @@ void learn_forget_reports(struct engine *e, struct lease *l)
 
 void lease_note_end(struct engine *e, uint64_t hash, const struct msg *m)
 {
-	if (!slot_is_learnt(e, slot_of(e, hash)))
+	uint16_t slot = slot_of(e, hash);
+	if (!slot_is_learnt(e, slot) && e->recovery.slot_state[slot] != SLOT_RETIRED)
 		return; /* nobody reports on it yet, and the message comes again */
 	uint32_t ref = lease_find(e, hash, m->key);
 	struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
