@@ -68,6 +68,7 @@ place = executable('place', place_sources, sim_commit, small_limits, broken_sour
 test('place_single_faults', place, suite: 'place', timeout: 600)
 test('place_pairs', place, args: ['--fixed-masters', '--depth', '2', '--kinds', 'lost,crash'], suite: 'place', timeout: 600,
     priority: 2) # the longest begin first
+test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-20'], suite: 'place', timeout: 600)
 # The rules that placed faults find when they are broken.
 test('place_mutants', place, args: ['--table', files('place/mutants.txt')], suite: 'place', timeout: 600)
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.
