@@ -258,7 +258,9 @@ static void on_taken(struct engine *e, uint64_t tag)
 __attribute__((cold)) static void on_seldom_msg(struct engine *e, uint8_t from, const struct msg *m)
 {
 	struct msg reply;
-	if (m->type == MSG_FOLLOW)
+	if (msg_is_on_detour(m))
+		detour_pass_on(e, from, m);
+	else if (m->type == MSG_FOLLOW)
 		log_follow(e, from, m);
 	else if (m->type == MSG_STAND)
 		ticket_take(e, from, m);
@@ -326,10 +328,8 @@ static void on_msg(struct engine *e, uint8_t from, const struct msg *m, uint64_t
 		on_answer(e, from, m);
 	else if (m->type == MSG_CONFIRM)
 		master_confirm(e, hash, m);
-	else if ((SELDOM >> m->type & 1) != 0)
+	else if ((SELDOM >> m->type & 1) != 0 || (m->req == 0 && msg_is_on_detour(m)))
 		on_seldom_msg(e, from, m);
-	else if (m->type == MSG_RELEASE && m->node != 0)
-		release_pass_on(e, m);
 	else if (master_handle(e, hash, m, &reply) && m->req != 0)
 		send_vote(e, from, m, hash, &reply);
 }

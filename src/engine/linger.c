@@ -11,7 +11,8 @@ uint64_t engine_linger_max_ns(uint32_t attempt_ms, uint32_t drift_ppm)
 
 uint64_t engine_linger_ns(const struct engine *e, const struct engine_time *now)
 {
-	bool holds = e->table.n_leases + e->table.n_promises > 0;
+	/* A copy whose release a master has missed would be learned by this one at its start. */
+	bool holds = e->table.n_leases + e->table.n_promises + e->ops.n_released > 0;
 	if (!master_lingers(e) || !holds || e->table.voted_ns == 0)
 		return 0;
 	uint64_t until_ns =

@@ -2,7 +2,7 @@
 # Folders in the order of who may call whom, the lowest first.
 engine_files = [
     'memory/arena.c', 'memory/budget.c', 'memory/map.c', 'memory/tomb.c', 'memory/wheel.c',
-    'outbox/ballot.c', 'outbox/effects.c', 'outbox/masters.c',
+    'outbox/ballot.c', 'outbox/detour.c', 'outbox/effects.c', 'outbox/masters.c',
     'table/attempts.c', 'table/gather.c', 'table/journal.c', 'table/lease.c', 'table/names.c',
     'replica/copy.c',
     'recovery/compare.c', 'recovery/expiry.c', 'recovery/repair.c', 'recovery/learn.c', 'recovery/promise.c',

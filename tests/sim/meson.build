@@ -69,6 +69,7 @@ test('place_single_faults', place, suite: 'place', timeout: 600)
 test('place_pairs', place, args: ['--fixed-masters', '--depth', '2', '--kinds', 'lost,crash'], suite: 'place', timeout: 600,
     priority: 2) # the longest begin first
 test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-20'], suite: 'place', timeout: 600)
+test('place_drawn_link', place, args: ['--scenario', 'drawn-link', '--variants', '1-300', '--depth', '0'], suite: 'place', timeout: 600)
 # The rules that placed faults find when they are broken.
 test('place_mutants', place, args: ['--table', files('place/mutants.txt')], suite: 'place', timeout: 600)
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.

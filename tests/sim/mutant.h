@@ -79,6 +79,7 @@ enum mutant {
 	MUTANT_TRYLOCK_OF_OTHERS,   /* ... or the coordinator's own master is asked only once */
 	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
 	MUTANT_QUERY_LATE,       /* a promise that is in a client's way is asked about no sooner */
+	MUTANT_QUERY_DIRECT,     /* ... or not by another master where a link has failed */
 	MUTANT_OWNER_TRUSTED,    /* a waiter waits for its turn while its master has no lock */
 	MUTANT_TURN_OVERTAKEN,   /* a release is handed on where it is, whoever came before */
 	MUTANT_NEWCOMER_FIRST,   /* a holder that asks again overtakes the woken waiter */
@@ -135,8 +136,9 @@ enum mutant {
 	MUTANT_HEAL_LONG,            /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_HEAL_UNASKED,         /* one report of a comparison stops the vote on a key */
 	MUTANT_STOPPED_FORGETS,      /* what was released just before an orderly stop comes back */
-	MUTANT_LINGER_NEVER, /* a master stops before the others have repaired a young lock */
-	MUTANT_LINGER_VOTES, /* ... or votes for more locks until it stops */
+	MUTANT_LINGER_NEVER,   /* a master stops before the others have repaired a young lock */
+	MUTANT_LINGER_VOTES,   /* ... or votes for more locks until it stops */
+	MUTANT_LINGER_HOLDING, /* ... or stops while its RELEASE is under way */
 	/* membership, 2.10 */
 	MUTANT_QUORUM_FIXED,     /* as many votes as the first configuration needed */
 	MUTANT_EPOCH_IGNORED,    /* votes of several configurations count together */

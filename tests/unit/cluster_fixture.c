@@ -50,7 +50,7 @@ static const struct fixture_rule *rule_for(
 static void post(struct fixture *f, unsigned from, unsigned to, const struct msg *m)
 {
 	const struct fixture_rule *rule = rule_for(f, from, to, m);
-	bool barred = m->type == MSG_RELEASE && m->node != 0 && !f->detours;
+	bool barred = msg_is_on_detour(m) && !f->detours;
 	if (barred || f->node[to].down || f->cut[from][to] || (rule != NULL && !rule->delay) ||
 		(f->lose != NULL && f->lose(f, (uint8_t)from, (uint8_t)to, m)))
 		return;

@@ -58,7 +58,7 @@ struct fixture {
 	void *lose_arg;
 	struct fixture_rule rules[RULES_MAX];
 	unsigned n_rules;
-	/* A RELEASE may go by another master. Else such messages are lost, so that a test can keep
+	/* Messages may go by another master. Else these are lost, so that a test can keep
 	 * a release from a master with one rule or cut. */
 	bool detours;
 	bool twice;       /* the network delivers everything two times */

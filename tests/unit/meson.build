@@ -81,6 +81,7 @@ unit_tests = [
     ['waiter_losses', files('test_waiter_losses.c'), [fixture, engine_dep]],
     ['waiter_leftovers', files('test_waiter_leftovers.c'), [fixture, engine_dep]],
     ['release_detour', files('test_release_detour.c'), [fixture, engine_dep]],
+    ['lock_splits', files('test_lock_splits.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],
     ['linger', files('test_linger.c'), [fixture, engine_dep]],
     ['recovery_released_promise', files('test_recovery_released_promise.c'), [fixture, engine_dep]],

@@ -45,11 +45,33 @@ static void comparison_ends_while_a_master_cannot_report(void **state)
 	fixture_free(f);
 }
 
+/* The report of a lock that is over and the CONFIRM of the next one come together. Danger: the next
+ * one stays on a bare majority. */
+static void report_hides_no_confirm(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 3, "k", "first", LEASE_MS);
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 2);
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "first")));
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_delay(f, 1, 3, MSG_CONFIRM);
+	fixture_lock_ok(f, 1, "k", "second", LEASE_MS);
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_let_go(f);
+	fixture_run_ms(f, ATTEMPT_MS + WAIT_MS);
+	fixture_assert_copy(f, 3, "k", "second");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lost_question_is_asked_again),
 		cmocka_unit_test(comparison_ends_while_a_master_cannot_report),
+		cmocka_unit_test(report_hides_no_confirm),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

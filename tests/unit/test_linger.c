@@ -199,6 +199,21 @@ static void client_is_answered_beside_a_silent_master(void **state)
 	fixture_free(f);
 }
 
+/* Danger: at its next start the master learns of the copy, and the two refuse the free key. */
+static void master_stays_until_its_release_has_arrived(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
+	fixture_lose(f, 1, 3, MSG_RELEASE);
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "v")));
+	fixture_let_go(f);
+	fixture_tell_to_stop(f, 1);
+	linger(f, 1);
+	assert_int_equal(fixture_stats(f, 3).leases, 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -213,6 +228,7 @@ int main(void)
 		cmocka_unit_test(master_that_the_others_need_votes_on),
 		cmocka_unit_test(client_is_answered_when_all_masters_stop),
 		cmocka_unit_test(client_is_answered_beside_a_silent_master),
+		cmocka_unit_test(master_stays_until_its_release_has_arrived),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,9 +2,11 @@
  * owner it wakes nobody, and its own clients find the free key shut until the lease would have
  * ended. */
 #include "cluster_fixture.h"
+#include "engine/state/state.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -116,10 +118,10 @@ static void release_without_a_majority_takes_no_detour(void **state)
 	fixture_free(f);
 }
 
-static void release_for_a_node_that_is_no_master_is_dropped(void **state)
+static void release_for_a_node_without_a_link_is_dropped(void **state)
 {
 	(void)state;
-	static const uint8_t nodes[] = {2, FAR, NODE_ID_MAX};
+	static const uint8_t nodes[] = {2, NODES + 1, NODE_ID_MAX};
 	struct fixture *f = with_lock(NODES, MASTERS, 1);
 	uint64_t sent = fixture_stats(f, 2).msgs_out;
 	for (unsigned i = 0; i < sizeof nodes; i++)
@@ -150,6 +152,69 @@ static void repetition_outlives_a_new_configuration(void **state)
 	fixture_free(f);
 }
 
+static void detour_outlives_a_new_configuration(void **state)
+{
+	(void)state;
+	struct fixture *f = with_lock(NODES, MASTERS, 1);
+	struct engine_members same = fixture_members(f, 1);
+	fixture_cut(f, 1, 2, true);
+	release(f, 1);
+	for (unsigned id = 1; id <= NODES; id++) {
+		fixture_config(f, id, &same);
+		fixture_run_ms(f, 1);
+	}
+	fixture_run_ms(f, SERVED_MS + AT_ONCE_MS);
+	assert_int_equal(fixture_stats(f, 2).leases, 0);
+	fixture_free(f);
+}
+
+static void room_for_many(struct engine_config *cfg)
+{
+	cfg->max_ops = 2 * REPEATED_MAX;
+}
+
+static void release_that_is_not_repeated_takes_the_detour(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(MASTERS, room_for_many);
+	f->detours = true;
+	fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+	fixture_cut(f, 1, 2, true);
+	for (unsigned i = 0; i < REPEATED_MAX; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "other%u", i);
+		fixture_lock_ok(f, 1, key, "v", TTL_MS);
+		assert_true(fixture_is_ok(f, fixture_release(f, 1, key, "v")));
+		f->n_results = 0;
+	}
+	assert_int_equal(fixture_stats(f, 1).ops, REPEATED_MAX);
+	release(f, 1);
+	assert_int_equal(fixture_stats(f, 2).leases, 0);
+	fixture_free(f);
+}
+
+/* The link fails between the TRYLOCK and the ABORT of the loser of a race. */
+static void abort_is_fetched_past_a_broken_link(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	f->detours = true;
+	f->way_ms[3][2] = 2;
+	fixture_lock_ok(f, 3, "k", "holder", TTL_MS);
+	f->way_ms[3][1] = 1;
+	uint64_t loser = fixture_lock(f, 1, "k", "loser", TTL_MS);
+	assert_int_equal(fixture_stats(f, 2).promises, 1);
+	fixture_cut(f, 1, 2, true);
+	fixture_link(f, 1, 2, false);
+	assert_int_equal(fixture_outcome(f, loser), OUT_HELD);
+	fixture_run_ms(f, AT_ONCE_MS);
+	release(f, 3);
+	uint64_t waiter = fixture_lock_wait(f, 2, "k", "waiter", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, SERVED_MS);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -158,8 +223,11 @@ int main(void)
 		cmocka_unit_test(release_reaches_two_of_five_masters),
 		cmocka_unit_test(detour_is_taken_once_and_only_when_needed),
 		cmocka_unit_test(release_without_a_majority_takes_no_detour),
-		cmocka_unit_test(release_for_a_node_that_is_no_master_is_dropped),
+		cmocka_unit_test(release_for_a_node_without_a_link_is_dropped),
 		cmocka_unit_test(repetition_outlives_a_new_configuration),
+		cmocka_unit_test(detour_outlives_a_new_configuration),
+		cmocka_unit_test(release_that_is_not_repeated_takes_the_detour),
+		cmocka_unit_test(abort_is_fetched_past_a_broken_link),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -131,6 +131,71 @@ static void repeated_ticket_does_not_put_off_the_turn(void **state)
 	fixture_free(f);
 }
 
+static bool count_types(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	((unsigned *)f->lose_arg)[m->type]++;
+	return false;
+}
+
+/* Danger: for each such question the coordinator searches all attempts that run. Only after that
+ * search could it answer CONFIRM. */
+static void early_question_is_only_about_an_abort(void **state)
+{
+	(void)state;
+	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	fixture_lose(f, FAR, 0, MSG_CONFIRM);
+	fixture_lock_ok(f, FAR, "k", "holder", TTL_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, SERVED_MS);
+	f->lose = count_types;
+	f->lose_arg = sent;
+	(void)fixture_lock(f, 1, "k", "rival", TTL_MS);
+	assert_int_not_equal(sent[MSG_QUERY], 0);
+	assert_int_equal(sent[MSG_CONFIRM], 0);
+	fixture_free(f);
+}
+
+/* Danger: a far node whose requests are all refused repeats each of them. */
+static void refusals_teach_the_round_trip(void **state)
+{
+	(void)state;
+	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+	for (unsigned id = 1; id <= MASTERS; id++)
+		f->way_ms[FAR][id] = f->way_ms[id][FAR] = 160;
+	f->lose = count_types;
+	f->lose_arg = sent;
+	for (unsigned i = 0; i < 55; i++) {
+		sent[MSG_TRYLOCK] = 0;
+		uint64_t tag = fixture_lock(f, FAR, "k", "rival", TTL_MS);
+		fixture_run_ms(f, 500);
+		assert_int_equal(fixture_reply(f, tag)->outcome, OUT_HELD);
+	}
+	assert_int_equal(sent[MSG_TRYLOCK], MASTERS);
+	fixture_free(f);
+}
+
+/* The first waiter's node has lost its links to all masters but one, which may be the queue owner.
+ * Danger: it takes its ticket again each time that it is woken, and nobody else is. */
+static void waiter_without_a_majority_keeps_no_turn(void **state)
+{
+	(void)state;
+	for (unsigned kept = 1; kept <= MASTERS; kept++) {
+		struct fixture *f = fixture_new_masters(NODES + 1, MASTERS, NULL);
+		fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+		(void)fixture_lock_wait(f, FAR, "k", "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 20);
+		uint64_t second = fixture_lock_wait(f, FAR + 1, "k", "second", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 20);
+		for (unsigned id = 1; id <= MASTERS; id++)
+			fixture_link(f, FAR, id, id == kept);
+		assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "holder")));
+		assert_ok_after(f, second, SERVED_MS);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -140,6 +205,9 @@ int main(void)
 		cmocka_unit_test(release_of_a_later_lock_ends_an_old_copy),
 		cmocka_unit_test(removed_master_lets_go_of_a_promise),
 		cmocka_unit_test(repeated_ticket_does_not_put_off_the_turn),
+		cmocka_unit_test(early_question_is_only_about_an_abort),
+		cmocka_unit_test(refusals_teach_the_round_trip),
+		cmocka_unit_test(waiter_without_a_majority_keeps_no_turn),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,8 +59,6 @@ void release_heard(struct engine *e, struct op *op);
 void release_repeat(struct engine *e, struct op *op);
 /* The same after a change of the configuration. */
 void release_repeat_to_all(struct engine *e, struct op *op);
-/* A RELEASE that has succeeded, for the master @m->node, which its coordinator does not reach. */
-__attribute__((cold)) void release_pass_on(struct engine *e, const struct msg *m);
 
 /* ---- read.c ---- */
 void read_local(struct engine *e, const struct op_request *r);

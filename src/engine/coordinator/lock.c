@@ -337,6 +337,7 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 static void give_way(struct engine *e, struct op *op)
 {
 	uint64_t took_ns = e->now.fast_ns - op->t0_ns, most_ns = BACKOFF_CAP_MS * NS_PER_MS;
+	most_ns = most_ns > 2 * e->rtt_ns ? most_ns : 2 * e->rtt_ns;
 	uint64_t due_ns = op->timer_ns + (took_ns < most_ns ? took_ns : most_ns);
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
@@ -390,6 +391,8 @@ static void failed(struct engine *e, struct op *op)
 		return;
 	}
 	struct failure f = explain(e, op);
+	if (f.refused >= e->masters.blocking)
+		round_rtt_refused(e, op);
 	op->heard = (uint8_t)count_bits(op->answered);
 	bool cut_short =
 		e->now.fast_ns - op->t0_ns < lock_window_ns(e, op) && round_outstanding(op) > 0;

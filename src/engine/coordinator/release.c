@@ -151,29 +151,23 @@ static uint16_t to_be_told(const struct engine *e, const struct op *op)
 	return mask & (uint16_t)~own_bit(e);
 }
 
-/* Only the link between this node and the masters of @mask may have failed. So another master is
- * asked to pass the RELEASE on to each of them. */
-static void send_by_detour(struct engine *e, const struct op *op, uint16_t mask)
+/* Only the link between this node and the masters of @mask may have failed. */
+static void release_by_detour(struct engine *e, const struct op *op, uint16_t mask)
 {
-	unsigned others = e->masters.links_up & ~(unsigned)mask & ~(unsigned)masters_silent(e);
-	for (unsigned i = 0; others != 0 && i < e->cfg.n_masters; i++) {
-		if (!(mask & (1u << i)))
-			continue;
+	for (unsigned left = mask; left != 0; left &= left - 1) {
 		struct msg m = {.type = MSG_RELEASE,
-			.node = e->cfg.masters[i],
+			.node = e->cfg.masters[__builtin_ctz(left)],
 			.slot = op->slot,
 			.key = op_key(e, op),
 			.uid = op->uid};
-		send_node(e, e->cfg.masters[__builtin_ctz(others)], &m);
+		send_by_detour(e, mask | masters_silent(e), &m);
 	}
 }
 
-void release_pass_on(struct engine *e, const struct msg *m)
+__attribute__((cold)) static void detour_at_once(
+	struct engine *e, const struct op *op, uint16_t mask)
 {
-	uint8_t index = e->masters.index_of[m->node];
-	struct msg copy = {.type = MSG_RELEASE, .slot = m->slot, .key = m->key, .uid = m->uid};
-	if (index < e->cfg.n_masters)
-		send_masters(e, (uint16_t)(1u << index), &copy);
+	release_by_detour(e, op, unacknowledged(e, op, mask));
 }
 
 /* A master that has missed the release keeps its copy of the lock, and as queue owner wakes nobody.
@@ -185,9 +179,10 @@ void release_repeat(struct engine *e, struct op *op)
 	CHECK_SLOW(op->state == OPS_RELEASED);
 	struct msg m = {.type = MSG_RELEASE, .uid = op->uid, .op_id = op->op_id};
 	round_repeat(e, op, &m);
-	if (!op->repeated)
-		send_by_detour(e, op, op->asked);
-	op->repeated = true;
+	if (!op->detoured && (e->masters.links_up & ~(op->asked | masters_silent(e))) != 0) {
+		op->detoured = true;
+		release_by_detour(e, op, op->asked);
+	}
 	if (e->now.fast_ns - op->t0_ns >= repeated_ns(e))
 		op_free(e, op);
 	else
@@ -199,6 +194,7 @@ void release_repeat_to_all(struct engine *e, struct op *op)
 {
 	round_reset(e, op);
 	op->round = (op->round + 1) & ROUND_MASK;
+	op->detoured = false;
 	op->asked = e->masters.links_up | unlinked_masters(e);
 	release_repeat(e, op);
 }
@@ -235,8 +231,9 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	r->votes = op->kind == OP_LAG ? op->quorum_seen : (uint8_t)acks;
 	r->commits = (uint8_t)acks;
 	r->held_ns = op->held_ns;
-	if (unlinked_masters(e) != 0)
-		send_by_detour(e, op, unacknowledged(e, op, unlinked_masters(e)));
+	bool full = e->ops.n_released == REPEATED_MAX;
+	if (full || count_bits(op->asked) != e->cfg.n_masters)
+		detour_at_once(e, op, unlinked_masters(e) | (full ? e->masters.links_up : 0));
 	uint16_t left = acks == e->cfg.n_masters ? 0 : unacknowledged(e, op, to_be_told(e, op));
 	if (left == 0 || outcome != OUT_OK || e->ops.n_released == REPEATED_MAX) {
 		op_free(e, op);

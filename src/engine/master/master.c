@@ -63,6 +63,8 @@ static bool on_blocked(
 		bool blind = (l->flags & LEASE_IN_DOUBT) && m->b.n != 0;
 		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->uid))
 			(void)repair_stop(e, hash, ref);
+		if (m->type == MSG_RELEASE && !blind)
+			repair_released(e, hash, m->uid);
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;
@@ -80,9 +82,12 @@ static void ask_if_overdue(struct engine *e, uint32_t ref)
 {
 	const struct lease *l = lease_at(e, ref);
 	uint64_t age_ns = lease_held_ns(l, &e->now);
-	bool overdue = age_ns >= OVERDUE_MS * NS_PER_MS && age_ns >= OVERDUE_RTTS * e->rtt_ns;
-	if ((l->flags & LEASE_UNCONFIRMED) && (overdue || age_ns >= e->attempt_ns))
+	if (!(l->flags & LEASE_UNCONFIRMED))
+		return;
+	if (age_ns >= e->attempt_ns)
 		promise_ask(e, ref);
+	else if (age_ns >= OVERDUE_MS * NS_PER_MS && age_ns >= OVERDUE_RTTS * e->rtt_ns)
+		promise_ask_if_aborted(e, ref);
 }
 
 static bool on_trylock(

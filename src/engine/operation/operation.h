@@ -88,7 +88,7 @@ void round_wait(struct engine *e, struct op *op);
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask);
 /* True: all have answered, and masters that could not vote may do so in a moment. */
 bool round_is_early(const struct engine *e, const struct op *op);
-/* T_again: what a waiter depends on is sent again after so long without an answer. */
+/* T_again: what the next holder depends on is sent again after so long without an answer. */
 uint64_t round_again_ns(const struct engine *e);
 /* Without a round trip it is REPEAT_MS, and this much more for the work that the thread has. */
 enum { REPEAT_MS = 100 };
@@ -96,6 +96,8 @@ uint64_t repeat_load_ns(const struct engine *e);
 /* Do answers still count? */
 bool round_in_window(const struct engine *e, const struct op *op);
 void round_rtt(struct engine *e, const struct op *op);
+/* The same of a round that was refused. It may have stood still for any time, so it counts less. */
+void round_rtt_refused(struct engine *e, const struct op *op);
 unsigned round_outstanding(const struct op *op);
 /* May a master still answer that is not silent? */
 bool round_is_awaited(const struct engine *e, const struct op *op);

@@ -17,6 +17,8 @@ uint64_t repeat_load_ns(const struct engine *e)
 
 uint64_t round_again_ns(const struct engine *e)
 {
+	if (e->masters.links_up == 0)
+		return REPEAT_MS * NS_PER_MS; /* nothing is sent */
 	uint64_t least_ns = REPEAT_MS * NS_PER_MS + repeat_load_ns(e);
 	uint64_t rtts_ns = REPEAT_RTTS * e->rtt_ns;
 	return least_ns > rtts_ns ? least_ns : rtts_ns;
@@ -209,13 +211,23 @@ bool round_in_window(const struct engine *e, const struct op *op)
 	return e->now.fast_ns - op->t0_ns < e->attempt_ns;
 }
 
-void round_rtt(struct engine *e, const struct op *op)
+/* What a round took beyond @most_ns may be the time of a loss, or of a pause. */
+static void note_rtt(struct engine *e, const struct op *op, uint64_t most_ns)
 {
-	uint64_t sample = e->now.fast_ns - op->t0_ns;
-	if (op->repeated && sample > 2 * round_again_ns(e))
-		sample = 2 * round_again_ns(e); /* the rest may be the time of a loss */
-	e->rtt_ns += sample / 8;
+	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
+	e->rtt_ns += (took_ns < most_ns ? took_ns : most_ns) / 8;
 	e->rtt_ns -= e->rtt_ns / 8;
 	if (e->rtt_ns < 50000)
 		e->rtt_ns = 50000;
+}
+
+void round_rtt(struct engine *e, const struct op *op)
+{
+	bool quick = e->now.fast_ns - op->t0_ns < REPEAT_MS * NS_PER_MS;
+	note_rtt(e, op, quick ? UINT64_MAX : 2 * round_again_ns(e));
+}
+
+void round_rtt_refused(struct engine *e, const struct op *op)
+{
+	note_rtt(e, op, 2 * e->rtt_ns);
 }

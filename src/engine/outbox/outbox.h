@@ -57,6 +57,12 @@ void blocks_free(struct engine *e);
 void send_masters(struct engine *e, uint16_t mask, const struct msg *m);
 void send_node(struct engine *e, uint8_t node, const struct msg *m);
 
+/* ---- detour.c ---- */
+/* Ask a linked master that is not in @avoid to pass @m on to the node @m->node. */
+void send_by_detour(struct engine *e, uint16_t avoid, const struct msg *m);
+/* Do that for @from. */
+__attribute__((cold)) void detour_pass_on(struct engine *e, uint8_t from, const struct msg *m);
+
 /* ---- masters.c ---- */
 /* Take indices, quorums and links over from e->cfg. */
 void masters_take_over(struct engine *e);

@@ -133,8 +133,9 @@ void ticket_ask(struct engine *e, struct op *op)
 		return; /* it leaves in a moment, and gives its ticket back */
 	op->owner = 0;
 	op->looking = false;
-	if (masters_reachable(e, op->slot) == 0)
-		return;
+	unsigned linked = count_bits(e->masters.links_up) + (e->masters.self_index != NO_MASTER);
+	if (linked < e->masters.majority)
+		return; /* it could not use its turn, and would keep it from the next waiter */
 	op->owner = e->cfg.masters[owner];
 	op->owner_lost = e->tickets.lost[op->owner];
 	if (owner == e->masters.self_index) {

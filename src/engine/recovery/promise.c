@@ -16,6 +16,7 @@ void promise_query(struct engine *e, uint8_t from, const struct msg *m)
 	if (!attempt_answer(e, m, &answer))
 		return;
 	e->stats.queries++;
+	answer.node = (uint8_t)m->op_id; /* back by the same way */
 	send_node(e, from, &answer);
 }
 
@@ -81,19 +82,35 @@ static void ask_self(struct engine *e, uint64_t hash, uint32_t ref, const struct
 	}
 }
 
-void promise_ask(struct engine *e, uint32_t ref)
+static void ask_coordinator(struct engine *e, uint32_t ref, uint8_t flags)
 {
 	CHECK_SLOW(lease_at(e, ref)->flags & LEASE_UNCONFIRMED);
 	struct lease *l = lease_at(e, ref);
 	uint64_t hash = hash_bytes(lease_key(l));
 	struct msg m = {.type = MSG_QUERY,
+		.flags = flags,
 		.slot = slot_of(e, hash),
 		.key = lease_key(l),
 		.uid = lease_uid(l)};
-	if (l->node != e->cfg.self)
-		send_node(e, l->node, &m);
-	else
+	if (l->node == e->cfg.self) {
 		ask_self(e, hash, ref, &m);
+	} else if (e->masters.linked[l->node]) {
+		send_node(e, l->node, &m);
+	} else {
+		m.node = l->node;
+		m.flags = MSG_IF_ABORTED;
+		send_by_detour(e, 0, &m);
+	}
+}
+
+void promise_ask(struct engine *e, uint32_t ref)
+{
+	ask_coordinator(e, ref, 0);
+}
+
+void promise_ask_if_aborted(struct engine *e, uint32_t ref)
+{
+	ask_coordinator(e, ref, MSG_IF_ABORTED);
 }
 
 /* Has the link to this master held since the vote? */

@@ -116,6 +116,8 @@ __attribute__((cold)) void promise_verify_now(struct engine *e, uint32_t ref);
 void promise_pass_on(struct engine *e, uint32_t ref);
 /* Ask the coordinator alone. */
 void promise_ask(struct engine *e, uint32_t ref);
+/* The same, where the attempt may still run: the coordinator need not search all that do. */
+void promise_ask_if_aborted(struct engine *e, uint32_t ref);
 /* The masters have changed: earlier answers do not count. */
 void promises_forget_answers(struct engine *e);
 void promise_answer(struct engine *e, unsigned from_index, const struct msg *m);

@@ -153,7 +153,7 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 	struct repair *h = repair_of(e, hash);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
 	if (h != NULL)
-		h->again |= h->state != REPAIR_LATER || h->rival;
+		h->again |= h->state != REPAIR_LATER || h->uid.n != 0;
 	if (h != NULL && (h->state != REPAIR_LATER || h->due_ns <= due_ns))
 		return;
 	if (h == NULL)

@@ -79,7 +79,8 @@ struct op {
 	/* Side by side: of most votes there is no more to know. */
 	uint8_t verdicts[MASTERS_MAX]; /* 0: none yet */
 	uint8_t flags[MASTERS_MAX];
-	bool wait, idempotent, receipt, receipt_late, has_token, any_value, has_ttl, exact;
+	/* In the order of struct op_request, so that they are copied at once. */
+	bool has_token, any_value, has_ttl, exact, wait, idempotent, renews, receipt, receipt_late;
 	bool orphan;   /* no reply is wanted any more */
 	bool maybe;    /* an ACCEPT of an UPDATE may have taken effect somewhere */
 	bool was_live; /* RELEASE: ours removed something; WAIT*: what it waits for has happened */
@@ -90,9 +91,10 @@ struct op {
 	bool in_waiting; /* EV_CANCEL may name it */
 	bool in_queue;   /* in the list of waiters, or of those who watch */
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
-	bool in_run, renews, polled,
+	bool in_run, polled,
 		called; /* called: LOCK WAIT was woken during its attempt, and tries once more */
-	bool repeated;  /* the TRYLOCK of this attempt, or the RELEASE, was sent again */
+	bool repeated;  /* LOCK: the TRYLOCK of this attempt was sent again */
+	bool detoured;  /* RELEASED: a master that has acknowledged it was asked to pass it on */
 	bool saw_end; /* LOCK WAIT: since its last attempt a lock has ended here, and none begun */
 	bool has_ticket;     /* LOCK WAIT, parked: another node has acknowledged it */
 	bool handed;         /* LOCK WAIT: woken to send its attempt right behind the RELEASE */

@@ -62,7 +62,9 @@ bool attempt_answer(const struct engine *e, const struct msg *m, struct msg *ret
 {
 	/* What was neither aborted nor runs was granted (protocol.md 2.11). */
 	bool aborted = aborted_find(e, m->uid.n) != NULL;
-	if (m->uid.cid != e->cfg.cid || (!aborted && attempt_runs(e, m->uid.n)))
+	if (m->uid.cid != e->cfg.cid)
+		return false;
+	if (!aborted && ((m->flags & MSG_IF_ABORTED) || attempt_runs(e, m->uid.n)))
 		return false;
 	*ret = (struct msg){
 		.type = aborted ? MSG_ABORT : MSG_CONFIRM,

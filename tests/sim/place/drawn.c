@@ -94,6 +94,17 @@ static void draw_restart(struct draft *d)
 	*d->next++ = a;
 }
 
+/* Nobody is excused by it: the others are to do without that link. */
+static void draw_broken_link(struct draft *d)
+{
+	struct act a = {.at = (uint16_t)pick(d, 2 * BEGIN_MS), .who = OPERATOR, .what = SEVER};
+	unsigned master = some_master_of(d);
+	a.node = (uint8_t)(1 + (master + pick(d, d->s->nodes - 1U)) % d->s->nodes);
+	a.leaves = (uint8_t)(1U << master);
+	a.ttl = SCRIPT_MS;
+	*d->next++ = a;
+}
+
 void scenario_draw(struct prng *rng, struct scenario *s, struct act acts[ACTS_MAX])
 {
 	struct draft d = {.rng = rng, .s = s, .next = acts};
@@ -104,7 +115,9 @@ void scenario_draw(struct prng *rng, struct scenario *s, struct act acts[ACTS_MA
 	s->masters = MASTERS;
 	s->nodes = (uint8_t)(MASTERS + pick(&d, 2));
 	unsigned operation = pick(&d, 6);
-	if (operation < 2)
+	if (s->drawn == DRAWN_BROKEN_LINK)
+		draw_broken_link(&d);
+	else if (operation < 2)
 		draw_change(&d);
 	else if (operation == 2)
 		draw_restart(&d);

@@ -151,6 +151,8 @@ struct act {
  * have that of a server. */
 enum { SHORT_ATTEMPT_MS = 50, SERVER_ATTEMPT_MS = 1000 };
 
+enum drawn { WRITTEN, DRAWN_ANY, DRAWN_BROKEN_LINK };
+
 struct scenario {
 	const char *name, *story;
 	uint16_t ms;        /* length of the script */
@@ -167,7 +169,7 @@ struct scenario {
 			   * that know the lock */
 	bool varied;      /* not as it is written: variants.c */
 	bool exact;       /* it has no variants */
-	bool drawn;       /* its variants are scripts of their own: drawn.c */
+	uint8_t drawn;    /* its variants are scripts of their own: enum drawn */
 	bool unslewed;    /* BOOTTIME runs like RAW; else it differs by 5 % */
 	uint16_t attempt_ms;            /* 0: SHORT_ATTEMPT_MS */
 	uint16_t max_lease_ms;          /* 0: 400 */

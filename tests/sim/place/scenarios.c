@@ -424,8 +424,10 @@ const struct scenario scenarios[] = {
 			{30, OPERATOR, ISOLATE, 1, 60}, {34, A, EXTEND, 1, 3000}, {900, B, READ, 2},
 			{920, OPERATOR, RESTART, 2}, {1100, B, READ, 3}, {0}}},
 	{"drawn", "nothing happens; but each variant is a script of its own, drawn at random",
-		.ms = 10, .drawn = true,
+		.ms = 10, .drawn = DRAWN_ANY,
 		.without =
 			1u << HANGUP, /* the judges miss what is granted to clients that are gone */
 		.acts = ACTS{{0}}},
+	{"drawn-link", "the same; one link breaks, and stays broken", .ms = 10,
+		.drawn = DRAWN_BROKEN_LINK, .without = 1u << HANGUP, .acts = ACTS{{0}}},
 	{0}};

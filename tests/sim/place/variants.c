@@ -51,7 +51,7 @@ const struct scenario *scenario_variant(const struct scenario *s, uint32_t numbe
 	variant.name = name;
 	variant.acts = acts;
 	variant.varied = true;
-	if (s->drawn) {
+	if (s->drawn != WRITTEN) {
 		scenario_draw(&rng, &variant, acts);
 		return &variant;
 	}
@@ -99,10 +99,15 @@ static bool breaks_bare_majority(struct world *w, unsigned id, enum fault_kind f
 	return false;
 }
 
+static bool is_drawn_change(void)
+{
+	return run.scenario->drawn != WRITTEN && run.traits.changes;
+}
+
 void variant_node_struck(struct world *w, unsigned id, enum fault_kind fault)
 {
-	bool in_change = run.scenario->drawn && run.traits.changes;
-	run.crowded |= in_change || (run.scenario->varied && breaks_bare_majority(w, id, fault));
+	run.crowded |=
+		is_drawn_change() || (run.scenario->varied && breaks_bare_majority(w, id, fault));
 }
 
 void variant_struck(const struct world *w, struct placed f)
@@ -112,6 +117,7 @@ void variant_struck(const struct world *w, struct placed f)
 	bool of_news = !point_is_event(f.at) && f.at.kind >= POINT_LETTER;
 	if (!run.scenario->varied)
 		return;
+	run.crowded |= f.kind == DEAF && is_drawn_change();
 	if (w->churn && (of_news || f.kind == CUTOFF || f.kind == HEARS_NOT || f.kind == DEAF))
 		t->aftermath_ns = NEWS_MS * MS;
 	if (f.kind == SLOW) /* messages are still under way at its end */

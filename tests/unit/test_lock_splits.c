@@ -1,0 +1,79 @@
+/* Rivals that are far from each other split the votes. Danger: they keep withdrawing, or keep
+ * meeting, and the free key is granted after seconds. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+/* Each key has another master that decides a split. */
+enum { KEYS = 12, TTL_MS = 30000, WAIT_MS = 60000 };
+
+/* All nodes have measured the round trip. */
+static struct fixture *far_apart(
+	unsigned masters, unsigned way_ms, void (*change)(struct engine_config *cfg))
+{
+	struct fixture *f = fixture_new(masters, change);
+	for (unsigned from = 1; from <= masters; from++)
+		for (unsigned to = 1; to <= masters; to++)
+			f->way_ms[from][to] = way_ms;
+	for (unsigned i = 0; i < 20 * masters; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "before%u", i);
+		(void)fixture_lock(f, 1 + i % masters, key, "v", TTL_MS);
+		fixture_run_ms(f, way_ms / 2);
+	}
+	fixture_run_ms(f, 4 * (uint64_t)way_ms);
+	return f;
+}
+
+/* Nodes 1 to @rivals ask for each key at nearly the same time. */
+static void assert_decided_within(struct fixture *f, unsigned rivals, unsigned ms)
+{
+	uint64_t tags[KEYS][NODES_MAX];
+	for (unsigned k = 0; k < KEYS; k++)
+		for (unsigned i = 0; i < rivals; i++) {
+			char key[16];
+			(void)snprintf(key, sizeof key, "k%u", k);
+			tags[k][i] = fixture_lock_wait(f, 1 + i, key, "v", TTL_MS, WAIT_MS);
+			fixture_run_ms(f, (k + i) % 2);
+		}
+	fixture_run_ms(f, ms);
+	for (unsigned k = 0; k < KEYS; k++) {
+		unsigned granted = 0;
+		for (unsigned i = 0; i < rivals; i++)
+			granted += fixture_is_ok(f, tags[k][i]);
+		assert_int_equal(granted, 1);
+	}
+	fixture_free(f);
+}
+
+static void low_ceiling_at_node_3(struct engine_config *cfg)
+{
+	if (cfg->self == 3)
+		cfg->ceiling_n = 1;
+}
+
+static void master_below_its_ceiling_decides_no_split(void **state)
+{
+	(void)state;
+	assert_decided_within(far_apart(3, 50, low_ceiling_at_node_3), 2, 250);
+}
+
+/* The losers pause for as long as the winner's next request takes. */
+static void far_rivals_need_two_rounds(void **state)
+{
+	(void)state;
+	assert_decided_within(far_apart(5, 146, NULL), 5, 650);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(master_below_its_ceiling_decides_no_split),
+		cmocka_unit_test(far_rivals_need_two_rounds),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
