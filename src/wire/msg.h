@@ -39,26 +39,27 @@ static inline int version_cmp(struct version a, struct version b)
 	return 0;
 }
 
+/* A QUERY with prev asks only whether that attempt was aborted. Its uid has no cid, so older nodes
+ * are silent: their CONFIRM would pass for a grant. op_id is the master that asks by a detour. */
 enum msg_type {
 	MSG_TRYLOCK = 1, /* key uid lease_ms node value name [prev] */
 	MSG_RELEASE,     /* key uid [b: guard] */
 	MSG_ABORT,       /* key uid */
 	MSG_CONFIRM,     /* key uid */
-	MSG_QUERY,  /* key uid: master asks the coordinator incarnation. [op_id: the master that has
-		       asked by a detour] */
-	MSG_EXTEND, /* key lease_ms, value and/or n (token), or uid */
-	MSG_PREPARE, /* key b */
-	MSG_ACCEPT,  /* key uid b value op_id [lease_ms] */
-	MSG_READ,    /* key [n: seal] */
-	MSG_SYNC,    /* what do you hold? of a slot: [cursor [key]]; MSG_ONE_KEY: of this key */
-	MSG_REPLY,   /* answer to any of the others but CONFIRM, QUERY and CONFIG; enum verdict */
-	MSG_FOLLOW,  /* a replica: what is new in your log of this slot? op_id: whose log, 0: any;
-		      * cursor: sequence number of the first record it has not had */
-	MSG_CONFIG,  /* between control threads: value holds a struct config_msg */
-	MSG_STAND,   /* key, n: the place in line of a waiter at this node, 0: nobody waits here,
-		      * and op_id is the place that it had (older nodes: 0); remaining_ns: so long it
-		      * waits. To the queue owner (protocol.md 2.9) */
-	MSG_TURN,    /* key: it is free, and the waiter there with place n is the next one */
+	MSG_QUERY,       /* key uid [prev op_id]: master asks the coordinator incarnation */
+	MSG_EXTEND,      /* key lease_ms, value and/or n (token), or uid */
+	MSG_PREPARE,     /* key b */
+	MSG_ACCEPT,      /* key uid b value op_id [lease_ms] */
+	MSG_READ,        /* key [n: seal] */
+	MSG_SYNC,        /* what do you hold? of a slot: [cursor [key]]; MSG_ONE_KEY: of this key */
+	MSG_REPLY,  /* answer to any of the others but CONFIRM, QUERY and CONFIG; enum verdict */
+	MSG_FOLLOW, /* a replica: what is new in your log of this slot? op_id: whose log, 0: any;
+		     * cursor: sequence number of the first record it has not had */
+	MSG_CONFIG, /* between control threads: value holds a struct config_msg */
+	MSG_STAND,  /* key, n: the place in line of a waiter at this node, 0: nobody waits here,
+		     * and op_id is the place that it had (older nodes: 0); remaining_ns: so long it
+		     * waits. To the queue owner (protocol.md 2.9) */
+	MSG_TURN,   /* key: it is free, and the waiter there with place n is the next one */
 	MSG_TYPE_MAX = MSG_TURN,
 };
 
@@ -117,8 +118,6 @@ enum msg_flag {
 			       * Older nodes ignore this bit */
 	MSG_UNTRIED = 1 << 7, /* STAND: the waiter has made no attempt, so the key may be free.
 			       * Older nodes ignore this bit, and look a moment later */
-	MSG_IF_ABORTED =
-		1 << 7, /* QUERY: only ABORT is wanted for an answer. Older nodes ignore this bit */
 	MSG_COPY = MSG_PREV_RELEASED, /* SYNC: for a replica: what is no lock is left out */
 	MSG_FORGOT = 1 << 7,          /* RESYNC, to SYNC: it has lost its memory of the slot, and
 				       * will learn from others itself */

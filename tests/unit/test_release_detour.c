@@ -215,6 +215,41 @@ static void abort_is_fetched_past_a_broken_link(void **state)
 	fixture_free(f);
 }
 
+/* As the first release does, which knows neither detours nor MSG_ANSWER, and has forgotten that it
+ * aborted the attempt. Returns that the real coordinator is not to see the message. */
+static bool far_answers_as_of_old(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	struct msg *confirm = f->lose_arg;
+	if (to != FAR || m->type != MSG_QUERY)
+		return false;
+	confirm->node = from;
+	if (m->uid.cid == f->node[FAR].cfg.cid)
+		confirm->uid = m->uid;
+	return true;
+}
+
+/* Danger: the master in between takes that CONFIRM for a later grant, and drops a valid lock. */
+static void older_coordinator_does_not_answer_a_detour(void **state)
+{
+	(void)state;
+	struct msg confirm = {.type = MSG_CONFIRM, .key = bytes_str("k")};
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, fixture_one_slot);
+	f->detours = true;
+	fixture_lock_missed_by(f, 2, 1, "k", "holder", TTL_MS);
+	fixture_run_ms(f, AT_ONCE_MS); /* the rival's ballot is a later one */
+	fixture_lose(f, FAR, 1, MSG_ABORT);
+	assert_int_equal(fixture_outcome(f, fixture_lock(f, FAR, "k", "rival", TTL_MS)), OUT_HELD);
+	fixture_link(f, 1, FAR, false);
+	f->lose = far_answers_as_of_old;
+	f->lose_arg = &confirm;
+	fixture_run_ms(f, 2100);
+	assert_int_equal(confirm.node, 2);
+	if (confirm.uid.n != 0)
+		fixture_msg(f, FAR, confirm.node, confirm);
+	fixture_assert_copy(f, 2, "k", "holder");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -228,6 +263,7 @@ int main(void)
 		cmocka_unit_test(detour_outlives_a_new_configuration),
 		cmocka_unit_test(release_that_is_not_repeated_takes_the_detour),
 		cmocka_unit_test(abort_is_fetched_past_a_broken_link),
+		cmocka_unit_test(older_coordinator_does_not_answer_a_detour),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -196,6 +196,68 @@ static void waiter_without_a_majority_keeps_no_turn(void **state)
 	}
 }
 
+/* Five masters, and node 1 keeps its link to node 2 alone. It is the queue owner of some keys. */
+static void queue_owner_without_a_majority_keeps_no_turn(void **state)
+{
+	(void)state;
+	for (char key[] = "a"; key[0] <= 'l'; key[0]++) {
+		struct fixture *f = fixture_new(5, NULL);
+		fixture_lock_ok(f, 2, key, "holder", TTL_MS);
+		(void)fixture_lock_wait(f, 1, key, "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 20);
+		uint64_t second = fixture_lock_wait(f, 2, key, "second", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 20);
+		for (unsigned id = 3; id <= 5; id++)
+			fixture_link(f, 1, id, false);
+		assert_true(fixture_is_ok(f, fixture_release(f, 2, key, "holder")));
+		assert_ok_after(f, second, SERVED_MS);
+	}
+}
+
+/* Danger: one after another, all who have not tried yet hear NOQUORUM. */
+static void waiters_outlast_a_short_loss_of_the_majority(void **state)
+{
+	(void)state;
+	for (unsigned at = 1; at <= NODES; at++) {
+		struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+		fixture_lock_ok(f, at, "k", "holder", TTL_MS);
+		uint64_t first = fixture_lock_wait(f, at, "k", "first", TTL_MS, WAIT_MS);
+		uint64_t second = fixture_lock_wait(f, at, "k", "second", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 20);
+		for (unsigned id = 1; id <= MASTERS; id++)
+			if (id != at)
+				fixture_link(f, at, id, false);
+		fixture_cancel(f, at, first);
+		fixture_run_ms(f, 1500);
+		for (unsigned id = 1; id <= MASTERS; id++)
+			if (id != at)
+				fixture_link(f, at, id, true);
+		assert_null(fixture_result(f, second));
+		assert_true(fixture_is_ok(f, fixture_release(f, at, "k", "holder")));
+		assert_ok_after(f, second, SERVED_MS);
+	}
+}
+
+/* Of two masters, a node's own one refuses at once. Danger: that passes for a round trip. */
+static void refusal_without_a_majority_teaches_nothing(void **state)
+{
+	(void)state;
+	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	struct fixture *f = fixture_new(2, fixture_one_slot);
+	f->way_ms[1][2] = f->way_ms[2][1] = 75;
+	for (char key[] = "a"; key[0] <= 'p'; key[0]++) {
+		(void)fixture_lock(f, 1, key, "holder", TTL_MS);
+		fixture_run_ms(f, 160);
+	}
+	for (unsigned i = 0; i < 60; i++)
+		assert_int_equal(
+			fixture_outcome(f, fixture_lock(f, 1, "a", "v", TTL_MS)), OUT_HELD);
+	f->lose = count_types;
+	f->lose_arg = sent;
+	assert_ok_after(f, fixture_lock(f, 1, "z", "v", TTL_MS), SERVED_MS);
+	assert_int_equal(sent[MSG_TRYLOCK], 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -208,6 +270,9 @@ int main(void)
 		cmocka_unit_test(early_question_is_only_about_an_abort),
 		cmocka_unit_test(refusals_teach_the_round_trip),
 		cmocka_unit_test(waiter_without_a_majority_keeps_no_turn),
+		cmocka_unit_test(queue_owner_without_a_majority_keeps_no_turn),
+		cmocka_unit_test(waiters_outlast_a_short_loss_of_the_majority),
+		cmocka_unit_test(refusal_without_a_majority_teaches_nothing),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

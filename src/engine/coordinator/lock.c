@@ -14,6 +14,7 @@ static void wait_in_queue(struct engine *e, struct op *op)
 	round_reset(e, op);
 	op->round = (op->round + 1) & ROUND_MASK;
 	op->state = OPS_LOCK_QUEUED;
+	op->has_waited = true;
 	op->refusal = OUT_HELD; /* by whoever is ahead, whatever becomes of its own attempt */
 	op_timer(e, op, lock_wait_until_ns(e, op));
 }
@@ -90,7 +91,7 @@ void lock_attempt(struct engine *e, struct op *op)
 		return;
 	if (count_bits(mask) < e->masters.majority) {
 		op->refusal = OUT_NOQUORUM;
-		if (op->in_queue && (op->sent || op->yields))
+		if (op->in_queue && (op->sent || op->has_waited))
 			lock_park(e, op, POLL_MS * NS_PER_MS);
 		else
 			op_finish(e, op, OUT_NOQUORUM);
@@ -391,7 +392,7 @@ static void failed(struct engine *e, struct op *op)
 		return;
 	}
 	struct failure f = explain(e, op);
-	if (f.refused >= e->masters.blocking)
+	if (f.refused >= e->masters.blocking && count_bits(op->answered) >= e->masters.majority)
 		round_rtt_refused(e, op);
 	op->heard = (uint8_t)count_bits(op->answered);
 	bool cut_short =

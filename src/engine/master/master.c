@@ -63,8 +63,6 @@ static bool on_blocked(
 		bool blind = (l->flags & LEASE_IN_DOUBT) && m->b.n != 0;
 		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->uid))
 			(void)repair_stop(e, hash, ref);
-		if (m->type == MSG_RELEASE && !blind)
-			repair_released(e, hash, m->uid);
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;

@@ -13,10 +13,10 @@ void send_by_detour(struct engine *e, uint16_t avoid, const struct msg *m)
 void detour_pass_on(struct engine *e, uint8_t from, const struct msg *m)
 {
 	struct msg copy = {.type = m->type,
-		.flags = m->flags,
 		.slot = m->slot,
 		.key = m->key,
 		.uid = m->uid,
+		.prev = m->prev,
 		.op_id = m->type == MSG_QUERY ? from : 0};
 	if (m->node != e->cfg.self && e->masters.linked[m->node])
 		send_node(e, m->node, &copy);

@@ -78,6 +78,12 @@ bool config_is_fresh(const struct engine *e)
 	       e->now.fast_ns - e->masters.changed_fast_ns < e->attempt_ns;
 }
 
+bool majority_is_linked(const struct engine *e)
+{
+	unsigned linked = count_bits(e->masters.links_up) + (e->masters.self_index != NO_MASTER);
+	return linked >= e->masters.majority;
+}
+
 uint16_t masters_reachable(const struct engine *e, uint16_t slot)
 {
 	uint16_t mask = e->masters.links_up;

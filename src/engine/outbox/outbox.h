@@ -64,6 +64,8 @@ void send_by_detour(struct engine *e, uint16_t avoid, const struct msg *m);
 __attribute__((cold)) void detour_pass_on(struct engine *e, uint8_t from, const struct msg *m);
 
 /* ---- masters.c ---- */
+/* This node counts if it is a master, whether it votes or not. */
+bool majority_is_linked(const struct engine *e);
 /* Take indices, quorums and links over from e->cfg. */
 void masters_take_over(struct engine *e);
 /* True for T_att after a change: other nodes may not act by it yet. */

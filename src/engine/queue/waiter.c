@@ -133,8 +133,7 @@ void ticket_ask(struct engine *e, struct op *op)
 		return; /* it leaves in a moment, and gives its ticket back */
 	op->owner = 0;
 	op->looking = false;
-	unsigned linked = count_bits(e->masters.links_up) + (e->masters.self_index != NO_MASTER);
-	if (linked < e->masters.majority)
+	if (!majority_is_linked(e))
 		return; /* it could not use its turn, and would keep it from the next waiter */
 	op->owner = e->cfg.masters[owner];
 	op->owner_lost = e->tickets.lost[op->owner];
@@ -154,6 +153,7 @@ void lock_park(struct engine *e, struct op *op, uint64_t look_again_ns)
 	round_reset(e, op);
 	op->round = (op->round + 1) & ROUND_MASK;
 	op->state = OPS_LOCK_PARKED;
+	op->has_waited = true;
 	op->attempts = 0;
 	if (look_again_ns > POLL_MS * NS_PER_MS)
 		look_again_ns = POLL_MS * NS_PER_MS;

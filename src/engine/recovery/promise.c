@@ -82,35 +82,37 @@ static void ask_self(struct engine *e, uint64_t hash, uint32_t ref, const struct
 	}
 }
 
-static void ask_coordinator(struct engine *e, uint32_t ref, uint8_t flags)
+static void ask_coordinator(struct engine *e, uint32_t ref, bool only_aborted)
 {
 	CHECK_SLOW(lease_at(e, ref)->flags & LEASE_UNCONFIRMED);
 	struct lease *l = lease_at(e, ref);
 	uint64_t hash = hash_bytes(lease_key(l));
+	bool detour = l->node != e->cfg.self && !e->masters.linked[l->node];
 	struct msg m = {.type = MSG_QUERY,
-		.flags = flags,
+		.node = detour ? l->node : 0,
 		.slot = slot_of(e, hash),
 		.key = lease_key(l),
 		.uid = lease_uid(l)};
-	if (l->node == e->cfg.self) {
-		ask_self(e, hash, ref, &m);
-	} else if (e->masters.linked[l->node]) {
-		send_node(e, l->node, &m);
-	} else {
-		m.node = l->node;
-		m.flags = MSG_IF_ABORTED;
-		send_by_detour(e, 0, &m);
+	if (only_aborted || detour) {
+		m.prev = m.uid;
+		m.uid.cid = 0;
 	}
+	if (detour)
+		send_by_detour(e, 0, &m);
+	else if (l->node != e->cfg.self)
+		send_node(e, l->node, &m);
+	else
+		ask_self(e, hash, ref, &m);
 }
 
 void promise_ask(struct engine *e, uint32_t ref)
 {
-	ask_coordinator(e, ref, 0);
+	ask_coordinator(e, ref, false);
 }
 
 void promise_ask_if_aborted(struct engine *e, uint32_t ref)
 {
-	ask_coordinator(e, ref, MSG_IF_ABORTED);
+	ask_coordinator(e, ref, true);
 }
 
 /* Has the link to this master held since the vote? */

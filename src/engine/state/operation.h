@@ -91,6 +91,7 @@ struct op {
 	bool in_waiting; /* EV_CANCEL may name it */
 	bool in_queue;   /* in the list of waiters, or of those who watch */
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
+	bool has_waited; /* LOCK WAIT: it has been queued or parked */
 	bool in_run, polled,
 		called; /* called: LOCK WAIT was woken during its attempt, and tries once more */
 	bool repeated;  /* LOCK: the TRYLOCK of this attempt was sent again */

@@ -61,17 +61,17 @@ static bool attempt_runs(const struct engine *e, uint64_t n)
 bool attempt_answer(const struct engine *e, const struct msg *m, struct msg *ret)
 {
 	/* What was neither aborted nor runs was granted (protocol.md 2.11). */
-	bool aborted = aborted_find(e, m->uid.n) != NULL;
-	if (m->uid.cid != e->cfg.cid)
-		return false;
-	if (!aborted && ((m->flags & MSG_IF_ABORTED) || attempt_runs(e, m->uid.n)))
+	bool only_aborted = m->prev.n != 0;
+	struct ballot uid = only_aborted ? m->prev : m->uid;
+	bool aborted = aborted_find(e, uid.n) != NULL;
+	if (uid.cid != e->cfg.cid || (!aborted && (only_aborted || attempt_runs(e, uid.n))))
 		return false;
 	*ret = (struct msg){
 		.type = aborted ? MSG_ABORT : MSG_CONFIRM,
 		.flags = aborted ? 0 : MSG_ANSWER,
 		.slot = m->slot,
 		.key = m->key,
-		.uid = m->uid,
+		.uid = uid,
 	};
 	return true;
 }

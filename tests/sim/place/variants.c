@@ -91,7 +91,7 @@ static bool others_differ(struct world *w, unsigned victim, unsigned key)
 /* A node is lost while a lock, or its release, has reached a bare majority only. */
 static bool breaks_bare_majority(struct world *w, unsigned id, enum fault_kind fault)
 {
-	bool cut_off = fault == CUTOFF || fault == UNLINKED || fault == PAUSE;
+	bool cut_off = fault == CUTOFF || fault == HEARS_NOT || fault == UNLINKED || fault == PAUSE;
 	bool lost = fault == CRASH || fault == GONE || fault == STOP || (cut_off && w->churn);
 	for (unsigned key = 0; lost && key < w->keys; key++)
 		if (others_differ(w, id, key))
