@@ -129,7 +129,7 @@ class Restarts(Case):
         with cluster[3].client() as c:
             # Without a vote it coordinates all the same.
             self.assertNotEqual(node_states(c)[3][0], b"active")
-            eventually(lambda: node_states(c)[1][1] > 0 and node_states(c)[2][1] > 0, "links")
+            eventually(lambda: not isinstance(c.cmd("LAG"), RespError), "it reaches a majority")
             grant = self.granted(c.cmd("LOCK", "mine", "v", 2000))
             self.assertEqual(grant[b"votes"], 2)
             self.assertWord(c.cmd("READ", "mine"), "NOTREADY")
