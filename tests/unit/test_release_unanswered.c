@@ -162,6 +162,32 @@ static void test_lag_repeats_its_release_as_often_as_others(void **state)
 	fixture_free(f);
 }
 
+static bool lose_first_answers(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	bool *lost = f->lose_arg;
+	if (m->type != MSG_REPLY || m->req_type != MSG_RELEASE || lost[from])
+		return false;
+	lost[from] = true;
+	return true;
+}
+
+/* The coordinator has no copy. Its RELEASE arrives twice, and only the second answer comes back.
+ * The danger: the holder hears NOTFOUND, and believes that it had lost its lock. */
+static void test_doubled_release_is_answered_alike(void **state)
+{
+	(void)state;
+	bool lost[NODES_MAX + 1] = {false};
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "a", "x", 60000);
+	f->twice = true;
+	f->lose = lose_first_answers;
+	f->lose_arg = lost;
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 3, "a", "x")), OUT_OK);
+	assert_true(lost[1] && lost[2]);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 3, "a", "x")), OUT_NOTFOUND);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -172,6 +198,7 @@ int main(void)
 		cmocka_unit_test(test_release_is_repeated_until_a_comparison_would_be),
 		cmocka_unit_test(test_release_is_repeated_to_a_master_that_refused_it),
 		cmocka_unit_test(test_lag_repeats_its_release_as_often_as_others),
+		cmocka_unit_test(test_doubled_release_is_answered_alike),
 	};
 	return cmocka_run_group_tests_name("release_unanswered", tests, NULL, NULL);
 }

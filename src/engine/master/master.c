@@ -134,6 +134,20 @@ static bool on_trylock(
 	return true;
 }
 
+/* A coordinator that has prepared may have no copy itself, and learns only from WAS_LIVE that its
+ * release has taken effect. The answer to a doubled RELEASE may come first, and has to say the
+ * same.
+ */
+__attribute__((cold)) static void answer_alike(
+	struct engine *e, const struct msg *m, struct msg *reply)
+{
+	uint64_t name = hash_mix(m->b.n, m->b.cid + m->b.seq);
+	if (reply->flags & MSG_WAS_LIVE)
+		releases_note(&e->table.releases, name, m->uid.n);
+	else if (releases_token(&e->table.releases, name) == m->uid.n)
+		reply->flags |= MSG_WAS_LIVE;
+}
+
 static bool on_release(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -163,6 +177,9 @@ static bool on_release(
 	if ((reply->flags & MSG_WAS_LIVE) == 0 &&
 		(ref == 0 || (lease_at(e, ref)->flags & LEASE_UNCONFIRMED)))
 		key_end_missed(e, hash, m->key);
+	bool prepared = m->b.n != 0 && !ballot_eq((struct ballot){m->b.n, m->b.cid}, m->uid);
+	if (prepared && m->op_id == 0)
+		answer_alike(e, m, reply);
 	seal(e, hash, ref, sealed_n);
 	return ballot_cover(e, sealed_n);
 }
