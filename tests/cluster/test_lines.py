@@ -5,7 +5,8 @@ import statistics
 import time
 from collections import deque
 
-from harness import PATIENT, Client, Cluster, Push, TestCase, as_map, background, main
+from harness import PATIENT, Client, Cluster, Push, TestCase, as_map, background, eventually, main
+from networks import ProxiedCluster
 
 KEYS = 8
 ROUNDS = 4
@@ -177,6 +178,23 @@ class Lines(TestCase):
                 for join in joins:
                     join(60)
                 self.assertEqual(sorted(name for name, *_ in granted), ["0", "1", "2"])
+
+
+class BrokenLink(TestCase):
+    def test_a_release_reaches_the_waiter_by_way_of_the_third_master(self) -> None:
+        """The waiter's own master would refuse the free key until the lease ends."""
+        keys = [f"k{i}" for i in range(KEYS)]
+        with ProxiedCluster(3, threads=2, **PATIENT) as cluster:
+            cluster.start()
+            with cluster[1].client() as holder, cluster[3].client() as waiter:
+                for key in keys:
+                    self.granted(holder.cmd("LOCK", key, "holder", 60000))
+                eventually(lambda: as_map(waiter.cmd("SUMMARY"))[b"leases"] == KEYS, "master 3 has the locks")
+                cluster.cut([(1, 3), (3, 1)], "drop")
+                for key in keys:
+                    self.granted(holder.cmd("RELEASE", key, "holder"))
+                for key in keys:
+                    self.granted(waiter.cmd("LOCK", key, "waiter", 60000, "WAIT", 15000))
 
 
 if __name__ == "__main__":
