@@ -168,6 +168,24 @@ static void detour_outlives_a_new_configuration(void **state)
 	fixture_free(f);
 }
 
+/* The first detour is lost, as it is when its nodes act by different configurations. */
+static void detour_is_taken_anew_in_a_new_configuration(void **state)
+{
+	(void)state;
+	struct fixture *f = with_lock(NODES, MASTERS, 1);
+	struct engine_members same = fixture_members(f, 1);
+	fixture_cut(f, 1, 2, true);
+	fixture_lose(f, 3, 2, MSG_RELEASE);
+	release(f, 1);
+	fixture_run_ms(f, SERVED_MS);
+	fixture_let_go(f);
+	assert_int_equal(fixture_stats(f, 2).leases, 1);
+	fixture_config_all(f, &same);
+	fixture_run_ms(f, SERVED_MS + AT_ONCE_MS);
+	assert_int_equal(fixture_stats(f, 2).leases, 0);
+	fixture_free(f);
+}
+
 static void room_for_many(struct engine_config *cfg)
 {
 	cfg->max_ops = 2 * REPEATED_MAX;
@@ -261,6 +279,7 @@ int main(void)
 		cmocka_unit_test(release_for_a_node_without_a_link_is_dropped),
 		cmocka_unit_test(repetition_outlives_a_new_configuration),
 		cmocka_unit_test(detour_outlives_a_new_configuration),
+		cmocka_unit_test(detour_is_taken_anew_in_a_new_configuration),
 		cmocka_unit_test(release_that_is_not_repeated_takes_the_detour),
 		cmocka_unit_test(abort_is_fetched_past_a_broken_link),
 		cmocka_unit_test(older_coordinator_does_not_answer_a_detour),
