@@ -10,7 +10,7 @@ static bool is(struct bytes text, const char *word)
 	return bytes_eq(text, bytes_str(word));
 }
 
-/* Masters that vote in all slots, as this node sees them. */
+/* Masters that vote in all slots, as this node sees them, and whose votes count here. */
 static int64_t voting(const struct resp_value *nodes)
 {
 	const struct resp_value *list = value_of(nodes, "nodes");
@@ -19,7 +19,8 @@ static int64_t voting(const struct resp_value *nodes)
 		return 0;
 	const struct resp_value *node = list + 1;
 	for (int64_t i = 0; i < list->num; i++, node += node->size)
-		n += is(text_of(node, "role"), "master") && is(text_of(node, "state"), "active");
+		n += is(text_of(node, "role"), "master") && is(text_of(node, "state"), "active") &&
+		     number_of(node, "epoch") == number_of(nodes, "epoch");
 	return n;
 }
 

@@ -44,23 +44,30 @@ static void reply_stats(const char *state, int64_t slots_voting, int64_t left_ms
 	resp_array(b, 0);
 }
 
-static void reply_nodes(const char *first, const char *second)
+enum { EPOCH = 3 };
+
+/* This node votes; the other master is in @state and acts by @epoch. */
+static void reply_nodes(const char *state, int64_t epoch)
 {
 	struct buf *b = &replies[TOPIC_NODES];
 	b->len = 0;
-	resp_map(b, true, 2);
+	resp_map(b, true, 3);
+	resp_bulk_str(b, "epoch");
+	resp_int(b, EPOCH);
 	resp_bulk_str(b, "quorum");
 	resp_int(b, 2);
 	resp_bulk_str(b, "nodes");
 	resp_array(b, 2);
 	for (int id = 1; id <= 2; id++) {
-		resp_map(b, true, 4);
+		resp_map(b, true, 5);
 		resp_bulk_str(b, "id");
 		resp_int(b, id);
 		resp_bulk_str(b, "role");
 		resp_bulk_str(b, "master");
 		resp_bulk_str(b, "state");
-		resp_bulk_str(b, id == 1 ? first : second);
+		resp_bulk_str(b, id == 1 ? "active" : state);
+		resp_bulk_str(b, "epoch");
+		resp_int(b, id == 1 ? EPOCH : epoch);
 		resp_bulk_str(b, "heard-ms");
 		resp_int(b, 1500);
 	}
@@ -102,7 +109,7 @@ static int setup(void **state)
 	for (unsigned i = 0; i < TOPICS; i++)
 		buf_init(&replies[i], 0);
 	reply_stats("active", 64, 0);
-	reply_nodes("active", "active");
+	reply_nodes("active", EPOCH);
 	reply_others();
 	report.probe = (struct probe){true, true, 0.25};
 	decode();
@@ -213,9 +220,22 @@ static void test_http_ready_waits_for_the_vote(void **state)
 		"not ready: this master was started lately and votes in 12 of 64 slots; "
 		"in all after 4 s at most\n");
 	reply_stats("active", 64, 0);
-	reply_nodes("active", "down");
+	reply_nodes("down", EPOCH);
 	expect_ready(false, "not ready: no lock can be granted: 1 of 2 masters vote, and 2 are "
 			    "needed\n");
+}
+
+/* A master that is linked anew, or acts by another configuration, is not asked: the clients that a
+ * load balancer sent here would get NOQUORUM. */
+static void test_http_ready_counts_no_master_of_another_epoch(void **state)
+{
+	(void)state;
+	const int64_t others[] = {0, EPOCH - 1, EPOCH + 1};
+	for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+		reply_nodes("active", others[i]);
+		expect_ready(false, "not ready: no lock can be granted: 1 of 2 masters vote, and 2 "
+				    "are needed\n");
+	}
 }
 
 /* Keys and values are bytes of users, and JSON is UTF-8. */
@@ -250,6 +270,7 @@ int main(void)
 		REPORT(test_http_labels_are_escaped),
 		REPORT(test_http_histogram_adds_up),
 		REPORT(test_http_ready_waits_for_the_vote),
+		REPORT(test_http_ready_counts_no_master_of_another_epoch),
 		cmocka_unit_test(test_http_json_takes_any_bytes),
 		cmocka_unit_test(test_http_broken_reply_is_no_list),
 	};
