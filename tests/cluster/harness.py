@@ -196,6 +196,14 @@ def node_states(client):
     return {i: (n[b"state"], n[b"links"]) for i, n in node_rows(client).items()}
 
 
+def nodes_in_use(client):
+    """{id: links} of the active nodes that this one can ask. A link is up a moment before that: until
+    the other one has said by which epoch it acts, a request gets NOQUORUM."""
+    reply = as_map(client.cmd("NODES"))
+    return {n[b"id"]: n[b"links"] for n in map(as_map, reply[b"nodes"])
+            if n[b"state"] == b"active" and n[b"epoch"] == reply[b"epoch"]}
+
+
 def eventually(condition, what, timeout=30.0, pause=0.02):
     """Poll until @condition() is true; returns its value."""
     deadline = time.monotonic() + timeout
@@ -495,7 +503,7 @@ class Cluster:
         self.wait_active(timeout)
 
     def wait_active(self, timeout=30, nodes=None):
-        """Until every node in @nodes (all) sees every node in @nodes active."""
+        """Until every node in @nodes (all) sees every node in @nodes active, and can ask it."""
         nodes = nodes or self.nodes
 
         wanted = {n.id for n in nodes}
@@ -504,11 +512,11 @@ class Cluster:
         def all_active():
             for node in nodes:
                 with node.client() as client:
-                    seen = node_states(client)
-                if not wanted <= {i for i, (state, _) in seen.items() if state == b"active"}:
+                    links = nodes_in_use(client)
+                if not wanted <= set(links):
                     return False
                 for other in wanted - {node.id}:
-                    if seen[other][1] < min(threads[other], node.threads):
+                    if links[other] < min(threads[other], node.threads):
                         return False
             return True
         eventually(all_active, "all nodes see one another active", timeout)

@@ -13,7 +13,7 @@ import urllib.error
 import urllib.request
 
 import netns
-from harness import LOCKERD, Client, TestCase, as_map, eventually, main, put_away
+from harness import LOCKERD, Client, TestCase, eventually, main, nodes_in_use, put_away
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.join(HERE, "../..")
@@ -149,14 +149,13 @@ class MachinesCase(Folder):
 
     def serve(self, ids):
         """They are one cluster of all three, and grant a lock once."""
-        def all_vote():
+        def all_vote_at(address):
             try:
-                with Client(f"{self.addresses[0]}:7401") as client:
-                    rows = [as_map(row) for row in as_map(client.cmd("NODES"))[b"nodes"]]
+                with Client(f"{address}:7401") as client:
+                    return list(nodes_in_use(client)) == ids
             except OSError:
                 return False
-            return [row[b"id"] for row in rows if row[b"state"] == b"active"] == ids
-        eventually(all_vote, f"nodes {ids} vote")
+        eventually(lambda: all(map(all_vote_at, self.addresses)), f"nodes {ids} vote, as each of them sees it")
         with Client(f"{self.addresses[0]}:7401") as one, Client(f"{self.addresses[2]}:7401") as other:
             self.assertIsInstance(one.cmd("LOCK", "deploy", "alice", 10000), list)
             self.assertIsNone(other.cmd("LOCK", "deploy", "bob", 10000))
