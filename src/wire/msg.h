@@ -40,7 +40,7 @@ static inline int version_cmp(struct version a, struct version b)
 }
 
 /* A QUERY with prev asks only whether that attempt was aborted. Its uid has no cid, so older nodes
- * are silent: their CONFIRM would pass for a grant. op_id is the master that asks by a detour. */
+ * are silent: they would answer with CONFIRM, too. op_id is the master that asks by a detour. */
 enum msg_type {
 	MSG_TRYLOCK = 1, /* key uid lease_ms node value name [prev] */
 	MSG_RELEASE,     /* key uid [b: guard] */
@@ -118,6 +118,8 @@ enum msg_flag {
 			       * Older nodes ignore this bit */
 	MSG_UNTRIED = 1 << 7, /* STAND: the waiter has made no attempt, so the key may be free.
 			       * Older nodes ignore this bit, and look a moment later */
+	/* CONFIRM: it comes with the grant. Older nodes say neither this nor MSG_ANSWER. */
+	MSG_FRESH = MSG_WAS_LIVE,
 	MSG_COPY = MSG_PREV_RELEASED, /* SYNC: for a replica: what is no lock is left out */
 	MSG_FORGOT = 1 << 7,          /* RESYNC, to SYNC: it has lost its memory of the slot, and
 				       * will learn from others itself */

@@ -204,6 +204,8 @@ static struct msg make_msg(struct drive *d, uint8_t type)
 		m.prev = pick_uid(d);
 		m.flags |= flags & 2 ? MSG_PREV_RELEASED : 0;
 	}
+	if (type == MSG_CONFIRM)
+		m.flags = (flags & 128) == 0 ? MSG_FRESH : flags & 1 ? MSG_ANSWER : 0;
 	if (type == MSG_PREPARE || type == MSG_ACCEPT || (type == MSG_RELEASE && flags & 1))
 		m.b = (struct version){pick_uid(d).n, flags & 4 ? 0x1002 : 0x1001, flags >> 4};
 	if (type == MSG_ACCEPT && flags & 8)

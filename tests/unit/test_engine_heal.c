@@ -261,6 +261,7 @@ static void test_heal_takes_a_blocking_set_of_witnesses(void **state)
 	fixture_lose(f, 1, 2, MSG_TRYLOCK);
 	(void)fixture_lock(f, 1, "k", "v", 30000);
 	struct msg confirm = {.type = MSG_CONFIRM,
+		.flags = MSG_FRESH,
 		.key = bytes_str("k"),
 		.uid = {engine_hlc(f->node[1].engine), 0x1001}};
 	fixture_msg(f, 1, 3, confirm);

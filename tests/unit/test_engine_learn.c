@@ -354,6 +354,7 @@ static void joiner_that_always_misses_something(void **state)
 		char key[KEY_BYTES];
 		next_key_of_slot(f, 0, &keys, key);
 		struct msg missed = {.type = MSG_CONFIRM,
+			.flags = MSG_FRESH,
 			.key = bytes_str(key),
 			.uid = {f->node[1].cfg.start_n + i + 1, 1}};
 		fixture_msg(f, 1, 4, missed);

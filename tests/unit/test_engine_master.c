@@ -30,10 +30,15 @@ static void trylock(
 			.req = 1});
 }
 
+static void send_flagged(struct fixture *f, enum msg_type type, uint8_t flags, struct ballot uid)
+{
+	struct msg m = {.type = (uint8_t)type, .flags = flags, .key = bytes_str("k"), .uid = uid};
+	fixture_msg(f, 2, 1, m);
+}
+
 static void send_uid(struct fixture *f, enum msg_type type, struct ballot uid)
 {
-	fixture_msg(
-		f, 2, 1, (struct msg){.type = (uint8_t)type, .key = bytes_str("k"), .uid = uid});
+	send_flagged(f, type, type == MSG_CONFIRM ? MSG_FRESH : 0, uid);
 }
 
 static uint64_t held_token(struct fixture *f)
@@ -92,12 +97,25 @@ static void test_master_lets_go_of_a_lock_only_when_a_later_one_is_granted(void 
 	struct ballot a = ballot_after(f, 10), b = ballot_after(f, 20);
 	trylock(f, a, (struct ballot){0}, 0, 60000);
 	send_uid(f, MSG_CONFIRM, a);
-	fixture_msg(f, 2, 1,
-		(struct msg){
-			.type = MSG_CONFIRM, .flags = MSG_ANSWER, .key = bytes_str("k"), .uid = b});
+	send_flagged(f, MSG_CONFIRM, MSG_ANSWER, b);
 	assert_int_equal(held_token(f), a.n);
 	send_uid(f, MSG_CONFIRM, b);
 	assert_int_equal(held_token(f), 0);
+	fixture_free(f);
+}
+
+/* The first release marks neither a grant nor an answer about an attempt that it has forgotten.
+ * The danger: such an answer ends a valid lock, and a rolling upgrade has two holders. */
+static void test_master_takes_no_confirm_of_an_older_node_for_a_grant(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	struct ballot held = ballot_after(f, 10), forgotten = ballot_after(f, 20);
+	trylock(f, held, (struct ballot){0}, 0, 60000);
+	send_flagged(f, MSG_CONFIRM, 0, held);
+	assert_int_equal(held_token(f), held.n);
+	send_flagged(f, MSG_CONFIRM, 0, forgotten);
+	assert_int_equal(held_token(f), held.n);
 	fixture_free(f);
 }
 
@@ -350,6 +368,7 @@ int main(void)
 		cmocka_unit_test(test_master_replaces_only_abandoned_attempts),
 		cmocka_unit_test(test_master_keeps_the_end_of_a_repeated_vote),
 		cmocka_unit_test(test_master_lets_go_of_a_lock_only_when_a_later_one_is_granted),
+		cmocka_unit_test(test_master_takes_no_confirm_of_an_older_node_for_a_grant),
 		cmocka_unit_test(test_master_obeys_names_exactly),
 		cmocka_unit_test(test_master_seals_what_it_has_not_seen),
 		cmocka_unit_test(test_master_accepts_only_what_it_promised),

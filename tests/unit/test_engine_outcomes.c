@@ -161,8 +161,11 @@ static void test_outcome_where_one_master_holds_another_lock(void **state)
 			.node = 2,
 			.value = bytes_str("orphan"),
 			.flags = MSG_HAS_VALUE});
-	fixture_msg(
-		f, 2, 1, (struct msg){.type = MSG_CONFIRM, .key = bytes_str("k"), .uid = orphan});
+	fixture_msg(f, 2, 1,
+		(struct msg){.type = MSG_CONFIRM,
+			.flags = MSG_FRESH,
+			.key = bytes_str("k"),
+			.uid = orphan});
 	uint64_t tag = fixture_lock(f, 2, "k", "x", 60000);
 	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
 	uint64_t token = fixture_reply(f, tag)->token;

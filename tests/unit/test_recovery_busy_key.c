@@ -315,7 +315,11 @@ static void late_confirm_of_the_doubted_lock_ends_nothing(void **state)
 	(void)state;
 	struct ballot held;
 	struct fixture *f = doubt_of_a_held_lock(&held);
-	fixture_msg(f, 2, 3, (struct msg){.type = MSG_CONFIRM, .key = bytes_str("k"), .uid = held});
+	fixture_msg(f, 2, 3,
+		(struct msg){.type = MSG_CONFIRM,
+			.flags = MSG_FRESH,
+			.key = bytes_str("k"),
+			.uid = held});
 	assert_no_second_holder(f);
 }
 

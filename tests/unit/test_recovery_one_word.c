@@ -136,6 +136,7 @@ static void holder_extends_during_an_upgrade(void **state)
 	f->n_rules = 0;
 	fixture_msg(f, 3, 2,
 		(struct msg){.type = MSG_CONFIRM,
+			.flags = MSG_FRESH,
 			.key = bytes_str("k"),
 			.uid = {fixture_reply(f, tag)->token, f->node[3].cfg.cid}});
 	fixture_run_ms(f, 5000);

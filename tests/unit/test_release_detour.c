@@ -246,7 +246,7 @@ static bool far_answers_as_of_old(struct fixture *f, uint8_t from, uint8_t to, c
 	return true;
 }
 
-/* Danger: the master in between takes that CONFIRM for a later grant, and drops a valid lock. */
+/* Danger: its CONFIRM goes to the master in between, which has not asked. */
 static void older_coordinator_does_not_answer_a_detour(void **state)
 {
 	(void)state;
@@ -262,8 +262,7 @@ static void older_coordinator_does_not_answer_a_detour(void **state)
 	f->lose_arg = &confirm;
 	fixture_run_ms(f, 2100);
 	assert_int_equal(confirm.node, 2);
-	if (confirm.uid.n != 0)
-		fixture_msg(f, FAR, confirm.node, confirm);
+	assert_int_equal(confirm.uid.n, 0);
 	fixture_assert_copy(f, 2, "k", "holder");
 	fixture_free(f);
 }

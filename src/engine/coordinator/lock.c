@@ -145,6 +145,7 @@ static void send_confirm(struct engine *e, const struct op *op)
 			    ballot_eq(lease_uid(lease_at(e, ref)), op->uid);
 	if (e->masters.links_up != 0 || !granted_here) {
 		struct msg m = {.type = MSG_CONFIRM,
+			.flags = MSG_FRESH,
 			.slot = op->slot,
 			.key = op_key(e, op),
 			.uid = op->uid};

@@ -473,8 +473,9 @@ static bool is_earlier(const struct engine *e, uint64_t hash, const struct lease
 	return lease_is_live(l) ? l->token < n : (l->flags & LEASE_IN_DOUBT) && l->maxn < n;
 }
 
-/* A majority has granted this lock, so it has let go of every earlier one. A copy of such a one
- * here, or a doubt, would only keep this master from the lock that is held. */
+/* A majority that has granted a lock has let go of every earlier one. A copy of such a one here, or
+ * a doubt, would only keep this master from the lock that is held. Only MSG_FRESH proves a grant.
+ */
 void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 {
 	uint32_t ref = lease_find(e, hash, m->key);
@@ -488,7 +489,7 @@ void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 	}
 	if (!slot_votes(e, slot_of(e, hash)))
 		return; /* it is learnt with all others */
-	bool over = !(m->flags & MSG_ANSWER) && l != NULL && is_earlier(e, hash, l, m->uid.n);
+	bool over = (m->flags & MSG_FRESH) && l != NULL && is_earlier(e, hash, l, m->uid.n);
 	if (over && (l->flags & LEASE_IN_REPAIR))
 		ref = repair_stop(e, hash, ref);
 	if (over && ref != 0)
