@@ -443,10 +443,14 @@ class Cluster:
         return node
 
     def add_coordinator(self):
-        """One more, that can serve clients: a member knows a node before that reaches a majority."""
+        """One more, that can serve clients, while all founders run. A majority of them is not enough: a
+        waiter whose node lacks the key's home stands in line at another master."""
         node = self.add_node()
+        for master in self.founders:
+            self.wait_known(node, master)
         with node.client() as client:
-            eventually(lambda: not isinstance(client.cmd("LAG"), RespError), f"node {node.id} reaches a majority")
+            eventually(lambda: set(nodes_in_use(client)) >= {master.id for master in self.founders},
+                       f"node {node.id} can ask every master")
         return node
 
     def wait_known(self, node, by):
