@@ -48,6 +48,21 @@ static void test_release_is_repeated_by_who_held_it(void **state)
 	fixture_free(f);
 }
 
+/* The danger: what masters note of other clients' plain releases takes the place of this one. */
+static void test_release_is_repeated_after_many_plain_ones(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "mine", 60000);
+	assert_released(f, 1, "mine", OUT_OK);
+	for (unsigned i = 0; i < RESULTS_MAX / 2 - 8; i++) {
+		fixture_lock_ok(f, 1, "other", "v", 60000);
+		assert_true(fixture_is_ok(f, fixture_release(f, 2, "other", "v")));
+	}
+	assert_released(f, 2, "mine", OUT_OK);
+	fixture_free(f);
+}
+
 /* Node 2's own master has not heard of the release when the client asks there. */
 static void test_release_is_known_before_it_has_come_everywhere(void **state)
 {
@@ -255,6 +270,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_release_is_repeated_by_who_held_it),
+		cmocka_unit_test(test_release_is_repeated_after_many_plain_ones),
 		cmocka_unit_test(test_release_is_known_before_it_has_come_everywhere),
 		cmocka_unit_test(test_release_that_failed_is_not_repeated),
 		cmocka_unit_test(test_release_is_left_to_who_granted_for_a_moment),

@@ -143,8 +143,8 @@ __attribute__((cold)) static void answer_alike(
 {
 	uint64_t name = hash_mix(m->b.n, m->b.cid + m->b.seq);
 	if (reply->flags & MSG_WAS_LIVE)
-		releases_note(&e->table.releases, name, m->uid.n);
-	else if (releases_token(&e->table.releases, name) == m->uid.n)
+		releases_note(&e->table.guards, name, m->uid.n);
+	else if (releases_token(&e->table.guards, name) == m->uid.n)
 		reply->flags |= MSG_WAS_LIVE;
 }
 

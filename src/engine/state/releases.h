@@ -1,7 +1,7 @@
 /* Which grants were released here lately, and by which value. A Redlock client that is given
  * several nodes has its lock released by each of them: one finds it, and the others hear by this
  * that it was this client's. A later release may take the place of an earlier one: then the answer
- * is that nothing is held, which is as true. Other releases are noted by their guard: master.c.
+ * is that nothing is held, which is as true. Other releases are noted apart: master.c.
  * Owner  the shard thread. */
 #pragma once
 

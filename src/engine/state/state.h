@@ -100,7 +100,8 @@ struct table {
 	struct budgets budgets; /* what leases and their bytes may have */
 	struct wheel wheel;     /* slow clock; of leases */
 	struct tombs tombs;
-	struct releases releases;
+	struct releases releases; /* by key and value */
+	struct releases guards;   /* the others, by their guard: they are many more */
 	uint64_t n_leases, n_promises, n_hidden, n_reported, n_in_doubt, n_in_repair;
 	uint64_t voted_ns; /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;

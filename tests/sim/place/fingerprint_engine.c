@@ -60,9 +60,12 @@ static void print_table(struct print *p, const struct engine *e)
 	}
 	print_wheel(p, &t->wheel);
 	print_tombs(p, &t->tombs);
-	for (unsigned i = 0; i < RELEASES_NOTED; i++)
+	for (unsigned i = 0; i < RELEASES_NOTED; i++) {
 		if (t->releases.noted[i].token != 0)
 			PRINT(p, t->releases.noted[i]);
+		if (t->guards.noted[i].token != 0)
+			PRINT(p, t->guards.noted[i]);
+	}
 	print_word(p, t->n_aborted);
 	for (uint32_t i = 0; i < t->n_aborted; i++)
 		PRINT(p, t->aborted[(t->aborted_head + i) % ABORTED_MAX]);
