@@ -119,6 +119,38 @@ static void test_master_takes_no_confirm_of_an_older_node_for_a_grant(void **sta
 	fixture_free(f);
 }
 
+/* The master refuses a lock because of the one before, and hears late that it is granted. In
+ * between @read_key is read: before the other lock is released, or after. Does it vote then? */
+static bool votes_late(const char *read_key, bool after_release)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	struct ballot before = ballot_after(f, 10), refused = ballot_after(f, 20);
+	struct msg read = {.type = MSG_READ, .key = bytes_str(read_key), .req = 1};
+	trylock(f, before, (struct ballot){0}, 0, 60000);
+	trylock(f, refused, (struct ballot){0}, 0, 60000);
+	if (!after_release)
+		fixture_msg(f, 2, 1, read);
+	send_uid(f, MSG_RELEASE, before);
+	if (after_release)
+		fixture_msg(f, 2, 1, read);
+	trylock(f, refused, (struct ballot){0}, MSG_GRANTED, 60000);
+	send_uid(f, MSG_CONFIRM, refused);
+	bool votes = held_token(f) == refused.n;
+	fixture_free(f);
+	return votes;
+}
+
+/* A master of the first release tells the same number when it has released that lock. The danger: a
+ * quorum reads the key as free, and then the lock is held again. */
+static void test_master_keeps_refusing_what_it_told_a_reader(void **state)
+{
+	(void)state;
+	for (unsigned after_release = 0; after_release < 2; after_release++) {
+		assert_false(votes_late("k", after_release));
+		assert_true(votes_late("other", after_release));
+	}
+}
+
 static void test_master_obeys_names_exactly(void **state)
 {
 	(void)state;
@@ -369,6 +401,7 @@ int main(void)
 		cmocka_unit_test(test_master_keeps_the_end_of_a_repeated_vote),
 		cmocka_unit_test(test_master_lets_go_of_a_lock_only_when_a_later_one_is_granted),
 		cmocka_unit_test(test_master_takes_no_confirm_of_an_older_node_for_a_grant),
+		cmocka_unit_test(test_master_keeps_refusing_what_it_told_a_reader),
 		cmocka_unit_test(test_master_obeys_names_exactly),
 		cmocka_unit_test(test_master_seals_what_it_has_not_seen),
 		cmocka_unit_test(test_master_accepts_only_what_it_promised),

@@ -118,7 +118,8 @@ static bool on_trylock(
 		return true;
 	}
 	uint64_t maxn = free_maxn(e, hash);
-	if (m->uid.n < maxn || (m->uid.n == maxn && !granted)) {
+	bool may_equal = granted && m->uid.n > e->table.told_n[hash % TOLD_MAX];
+	if (m->uid.n < maxn || (m->uid.n == maxn && !may_equal)) {
 		reply->verdict = VERDICT_STALE;
 		reply->n = maxn;
 		e->stats.stale++;
@@ -397,6 +398,14 @@ static bool on_accept(
 	return true;
 }
 
+/* A reader counts on this refusal. The first release tells the same number for a lock that it has
+ * released, so the two together would pass for a majority that is free for good. */
+static void note_told(struct engine *e, uint64_t hash, uint64_t n)
+{
+	uint64_t *told_n = &e->table.told_n[hash % TOLD_MAX];
+	*told_n = n > *told_n ? n : *told_n;
+}
+
 static bool on_read(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -410,6 +419,8 @@ static bool on_read(
 		reply->verdict = VERDICT_LIVE;
 		tell_value(e, lease_at(e, ref), reply);
 		reply->n = lease_at(e, ref)->maxn;
+		if (reply->n > reply->uid.n)
+			note_told(e, hash, reply->n);
 		return true;
 	}
 	reply->verdict = VERDICT_FREE;
@@ -418,6 +429,7 @@ static bool on_read(
 	bool whole =
 		m->n == 0 && !tombs_forgot_early(&e->table.tombs, slot_of(e, hash), e->now.slow_ns);
 	reply->n = whole ? tombs_get(&e->table.tombs, hash) : free_maxn(e, hash);
+	note_told(e, hash, reply->n);
 	return true;
 }
 

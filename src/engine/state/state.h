@@ -42,6 +42,7 @@ enum {
 	BACKGROUND_MAX_MS = 5,
 	OBSERVERS_PART = 4,      /* of all operations at most so many are observers */
 	OPS_SPARE_PART = 8,      /* and so many are left for what does not wait: holders extend */
+	TOLD_MAX = 256,          /* places for numbers that readers were told */
 	REPEATED_MAX = 4096,     /* releases that some master has not acknowledged */
 	BACKGROUND_SEGMENTS = 2, /* settled in one go at leisure */
 	REPAIRS_SPARE = 16,      /* a heal pass asks for no more when a 16th of its room is left */
@@ -100,8 +101,9 @@ struct table {
 	struct budgets budgets; /* what leases and their bytes may have */
 	struct wheel wheel;     /* slow clock; of leases */
 	struct tombs tombs;
-	struct releases releases; /* by key and value */
-	struct releases guards;   /* the others, by their guard: they are many more */
+	struct releases releases;  /* by key and value */
+	struct releases guards;    /* the others, by their guard: they are many more */
+	uint64_t told_n[TOLD_MAX]; /* by hash: the highest ballot that a reader heard was refused */
 	uint64_t n_leases, n_promises, n_hidden, n_reported, n_in_doubt, n_in_repair;
 	uint64_t voted_ns; /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;

@@ -18,7 +18,7 @@ LIMITS = {
     "engine/state/recovery.h": {"PROBES_MAX": 4, "SLOT_JOBS": 4},
     "engine/state/releases.h": {"RELEASES_NOTED": 16},
     "engine/state/replica.h": {"LOG_RECORDS": 64, "COPY_ENTRIES": 8},
-    "engine/state/state.h": {"ABORTED_MAX": 1024, "LIMBO_MAX": 160, "PART_ALIGN": 64},
+    "engine/state/state.h": {"ABORTED_MAX": 1024, "LIMBO_MAX": 160, "PART_ALIGN": 64, "TOLD_MAX": 4},
     "wire/membership.h": {"MEMBER_ADDR_MAX_BYTES": 23},
     "wire/sync.h": {"SYNC_BODY_MAX_BYTES": 512},
 }
