@@ -121,9 +121,10 @@ void durable_good_order(struct node *n, uint32_t left_ms)
 	if (s.clean)
 		s.left_ms = 0;
 	/* The first release ignores left_ms. Started next, it may extend what is held, and the note
-	 * must not outlive that: it has to write the file as soon as it votes. durable_serve() does
-	 * so unless the ceiling is far ahead of the wall clock, as ballots are after a kill. So the
-	 * ceiling is no more than was used, and where that is too much there is no note. */
+	 * must not outlive that: it has to write the file. It does so once it votes in all slots
+	 * (protocol.md 4), unless the ceiling is far ahead of the wall clock, as ballots are after
+	 * a kill. So the ceiling is no more than was used, and where that is too much there is no
+	 * note. */
 	if (s.left_ms != 0 && top_n >= node_wall_n() + CEILING_STEP_N / 2)
 		return;
 	s.ceiling_n = top_n;
