@@ -95,11 +95,43 @@ static void test_released_lock_stays_released(void **state)
 	fixture_free(f);
 }
 
+/* Masters 2 and 3 report the number of a lock: as their floor, or with the lock before. The first
+ * release does so when it has released it, and master 1 may have acknowledged that before its
+ * crash.
+ */
+static void test_number_that_was_learnt_stays_refused(void **state)
+{
+	(void)state;
+	for (unsigned as_floor = 0; as_floor < 2; as_floor++) {
+		struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+		fixture_lock_ok(f, 2, "k", "before", 60000);
+		struct msg late = {.type = MSG_TRYLOCK,
+			.flags = MSG_HAS_VALUE,
+			.key = bytes_str("k"),
+			.value = bytes_str("A"),
+			.uid = {engine_hlc(f->node[2].engine) + 1000, f->node[4].cfg.cid},
+			.lease_ms = 10000,
+			.node = 4};
+		fixture_msg(f, 4, 2, late);
+		fixture_msg(f, 4, 3, late);
+		if (as_floor)
+			assert_true(fixture_is_ok(f, fixture_release(f, 2, "k", "before")));
+		fixture_resync(f, 1);
+		fixture_run_ms(f, 100);
+		assert_int_equal(fixture_stats(f, 1).slots_voting, 1);
+		late.flags |= MSG_GRANTED;
+		fixture_msg(f, 4, 1, late);
+		assert_int_equal(fixture_stats(f, 1).promises, 0);
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_what_was_read_as_free_stays_free),
 		cmocka_unit_test(test_released_lock_stays_released),
+		cmocka_unit_test(test_number_that_was_learnt_stays_refused),
 	};
 	return cmocka_run_group_tests_name("late_granted", tests, NULL, NULL);
 }

@@ -88,6 +88,13 @@ static void ask_if_overdue(struct engine *e, uint32_t ref)
 		promise_ask_if_aborted(e, ref);
 }
 
+/* The first release seals a released lock with its own number, as a refusal does. So a number that
+ * a reader has heard, or that may come from a report, may stand for a release. */
+static bool is_mere_refusal(const struct engine *e, uint64_t hash, uint64_t n)
+{
+	return n > e->table.told_n[hash % TOLD_MAX] && n > e->table.learnt_n;
+}
+
 static bool on_trylock(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -118,7 +125,7 @@ static bool on_trylock(
 		return true;
 	}
 	uint64_t maxn = free_maxn(e, hash);
-	bool may_equal = granted && m->uid.n > e->table.told_n[hash % TOLD_MAX];
+	bool may_equal = granted && is_mere_refusal(e, hash, m->uid.n);
 	if (m->uid.n < maxn || (m->uid.n == maxn && !may_equal)) {
 		reply->verdict = VERDICT_STALE;
 		reply->n = maxn;
@@ -398,8 +405,7 @@ static bool on_accept(
 	return true;
 }
 
-/* A reader counts on this refusal. The first release tells the same number for a lock that it has
- * released, so the two together would pass for a majority that is free for good. */
+/* A reader counts on it that @n is refused for good. */
 static void note_told(struct engine *e, uint64_t hash, uint64_t n)
 {
 	uint64_t *told_n = &e->table.told_n[hash % TOLD_MAX];

@@ -284,7 +284,10 @@ static bool work_off(struct engine *e, struct slot_job *j)
 static void begin_to_vote(struct engine *e, struct slot_job *j)
 {
 	raise_floor(e, j->slot, j->floor_n);
-	ballot_merge(e, j->cover_n > j->floor_n ? j->cover_n : j->floor_n);
+	uint64_t reported_n = j->cover_n > j->floor_n ? j->cover_n : j->floor_n;
+	ballot_merge(e, reported_n);
+	if (reported_n > e->table.learnt_n)
+		e->table.learnt_n = reported_n;
 	j->state = JOB_NONE;
 	vote(e, j->slot);
 	if (!slots_all_vote(e))

@@ -104,6 +104,7 @@ struct table {
 	struct releases releases;  /* by key and value */
 	struct releases guards;    /* the others, by their guard: they are many more */
 	uint64_t told_n[TOLD_MAX]; /* by hash: the highest ballot that a reader heard was refused */
+	uint64_t learnt_n; /* the highest ballot in the reports by which a slot began to vote */
 	uint64_t n_leases, n_promises, n_hidden, n_reported, n_in_doubt, n_in_repair;
 	uint64_t voted_ns; /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;

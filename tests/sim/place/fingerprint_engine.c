@@ -67,6 +67,7 @@ static void print_table(struct print *p, const struct engine *e)
 			PRINT(p, t->guards.noted[i]);
 	}
 	PRINT(p, t->told_n);
+	print_word(p, t->learnt_n);
 	print_word(p, t->n_aborted);
 	for (uint32_t i = 0; i < t->n_aborted; i++)
 		PRINT(p, t->aborted[(t->aborted_head + i) % ABORTED_MAX]);
