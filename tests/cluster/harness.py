@@ -432,7 +432,7 @@ class Cluster:
 
     def add_node(self, join=None, start=True, **options):
         """One more, that knows the address of the member @join (the first one's) and waits, once
-        it is started, until it is named. Returns when that one sees it."""
+        it is started, until it is named. Returns when it can serve clients."""
         member = join or self.nodes[0]
         node = self.node_class(self, len(self.nodes) + 1, join=member.peer_address)
         node.options.update(options)
@@ -440,18 +440,18 @@ class Cluster:
         if start:
             node.start()
             self.wait_known(node, member)
+            self.wait_linked(node, member)
         return node
 
-    def add_coordinator(self):
-        """One more, that can serve clients, while all founders run. A majority of them is not enough: a
-        waiter whose node lacks the key's home stands in line at another master."""
-        node = self.add_node()
-        for master in self.founders:
-            self.wait_known(node, master)
+    def wait_linked(self, node, member):
+        """Until @node and the masters that @member can ask talk to each other. Before that it may answer
+        NOQUORUM, or its waiters stand in line at another master than the key's home."""
+        with member.client() as client:
+            masters = set(as_map(client.cmd("NODES"))[b"masters"]) & set(nodes_in_use(client))
+        for master in masters:
+            self.wait_known(node, self[master])
         with node.client() as client:
-            eventually(lambda: set(nodes_in_use(client)) >= {master.id for master in self.founders},
-                       f"node {node.id} can ask every master")
-        return node
+            eventually(lambda: masters <= set(nodes_in_use(client)), f"node {node.id} can ask masters {masters}")
 
     def wait_known(self, node, by):
         def known():

@@ -55,7 +55,7 @@ class Lines(TestCase):
     def test_in_the_order_of_the_requests(self):
         """Whichever master is the key's home, and from a node that is none."""
         with Cluster(**PATIENT) as cluster:
-            outsider = cluster.add_coordinator()
+            outsider = cluster.add_node()
             nodes = [outsider, cluster[2], cluster[1], outsider, cluster[3]] * ROUNDS
             gaps, in_time = [], 0
             for k in range(KEYS):
@@ -89,7 +89,7 @@ class Lines(TestCase):
     def test_who_is_gone_is_passed_over(self):
         """A client that hangs up, a node that is killed."""
         with Cluster(**PATIENT) as cluster:
-            outsiders = [cluster.add_coordinator() for _ in range(2)]
+            outsiders = [cluster.add_node() for _ in range(2)]
             granted = []
             with cluster[1].client() as holder:
                 self.hold(holder, "k")
@@ -167,7 +167,7 @@ class Lines(TestCase):
         """Each master once: the others know the line, or look for themselves."""
         for number in (1, 2, 3):
             with Cluster(**PATIENT) as cluster:
-                outsider = cluster.add_coordinator()
+                outsider = cluster.add_node()
                 alive = cluster[1 if number != 1 else 2]
                 granted = []
                 with alive.client() as holder:
