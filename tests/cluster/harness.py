@@ -233,6 +233,11 @@ def free_address():
     return f"{_own_host()}:{next(_ports)}"
 
 
+def port_of_all_addresses():
+    """For 0.0.0.0: below those of free_address(), which other test programs use at their own addresses."""
+    return 10000 + os.getpid() % 10000
+
+
 class Node:
     """One lockerd. With @join, the address of a member: it enters a cluster that runs. With the
     option shard_ports=True it has some that are free. A class or node with a @program of its own, an

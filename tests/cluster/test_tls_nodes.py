@@ -8,7 +8,8 @@ import socket
 import subprocess
 
 from certs import LONG_AGO, Certs
-from harness import (LOCKER_CLI, LOCKERD, PATIENT, Cluster, RespError, TestCase, eventually, main, node_rows)
+from harness import (LOCKER_CLI, LOCKERD, PATIENT, Cluster, RespError, TestCase, eventually, main, node_rows,
+                     port_of_all_addresses)
 from load import OPTIONS, Keeper, Load
 from released import released
 from test_upgrade import AnyCluster
@@ -212,8 +213,7 @@ class Start(Secured):
     def test_open_ports(self):
         """A port of nodes that strangers can reach is no danger where they need a secret."""
         cluster = self.make(1)
-        port = cluster[1].peer_address.rsplit(":", 1)[1]
-        cluster[1].options.update(peer_listen=f"0.0.0.0:{port}")
+        cluster[1].options.update(peer_listen=f"0.0.0.0:{port_of_all_addresses()}")
         for secret, opened in ((None, b"peers"), (new_secret(), b"none")):
             if secret:
                 self.secure(secret)
