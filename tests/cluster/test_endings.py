@@ -10,22 +10,27 @@ from harness import (
 
 CLIENTS = 40
 PIPELINE = 300
+LAST_WORDS_S = 0.15  # for so long a node that stops hears a client that has fallen silent
 
 
 def lock_and_release(address, name, left):
-    """Until the node is gone or refuses; what was not answered is noted."""
+    """Until the node is gone or refuses; what was not answered is noted, and whether it was sent late."""
     key = pending = None
+    late = False
     with Client(address) as client:
         try:
             for turn in range(1 << 30):
-                key, pending = f"{name}:{turn}", "LOCK"
+                key, pending, late = f"{name}:{turn}", "LOCK", False
+                asked = time.monotonic()
                 if not isinstance(client.cmd("LOCK", key, "me", 60000), list):
                     return
                 pending = "RELEASE"
-                if not isinstance(client.cmd("RELEASE", key, "me"), list):
+                client.send("RELEASE", key, "me")
+                late = time.monotonic() - asked >= LAST_WORDS_S
+                if not isinstance(client.read(), list):
                     return
         except Closed:
-            left.append((pending, key))
+            left.append((pending, key, late))
 
 
 class Endings(TestCase):
@@ -112,9 +117,10 @@ class Stops(TestCase):
                 for join in joins:
                     join()
                 with cluster[2].client() as ask:
-                    held = [(pending, key) for pending, key in left
+                    held = [(pending, key, late) for pending, key, late in left
                             if ask.cmd("READ", key, "QUORUM") is not None]
-                self.assertEqual(held, [])
+                self.assertEqual([(pending, key) for pending, key, late in held if not late], [])
+                self.assertInTime(not held, f"the releases of {held}")
                 cluster[1].start()
                 cluster.wait_active()
 
