@@ -120,7 +120,7 @@ class Masters(Case):
 
 class Restarts(Case):
     def test_a_restarted_master_waits_and_votes_again(self):
-        cluster = self.cluster_of(**QUICK)
+        cluster = self.cluster_of(**{**QUICK, "attempt_time": 1500})  # its quarantine outlasts slow links
         with cluster[1].client() as a:
             first = self.granted(a.cmd("LOCK", "k", "v", 2000))[b"token"]
         cluster[3].kill()
