@@ -492,8 +492,7 @@ static bool is_earlier(const struct engine *e, uint64_t hash, const struct lease
 }
 
 /* A majority that has granted a lock has let go of every earlier one. A copy of such a one here, or
- * a doubt, would only keep this master from the lock that is held. Only MSG_FRESH proves a grant.
- */
+ * a doubt, would only keep this master from the lock that is held. MSG_FRESH proves a grant. */
 void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 {
 	uint32_t ref = lease_find(e, hash, m->key);

@@ -115,8 +115,7 @@ static bool may_be_released(const struct engine *e, const struct lease *l)
 static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
-	/* No master has reported its value: the first release tells only those that were written.
-	 */
+	/* No master has reported its value: the first release tells only written ones. */
 	bool unknown = j->keeps && (l->flags & LEASE_REPORTED) && l->value_bytes == 0 &&
 		       version_cmp(lease_vb(e, l), (struct version){l->token, l->cid, 0}) == 0;
 	if (unknown || may_be_released(e, l)) {
