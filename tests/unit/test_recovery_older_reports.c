@@ -23,19 +23,18 @@ struct older {
 	struct report of[MASTERS + 1];
 };
 
-/* Keeps a report of an older node back, without its values. */
+/* Keeps reports back, to come in the order of the ids; those of older nodes without values. */
 static bool leave_values_out(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
 	struct older *older = f->lose_arg;
 	struct report *r = &older->of[from];
-	if (to != LEARNER || (older->nodes >> from & 1) == 0 || m->verdict != VERDICT_SYNC ||
-		(m->flags & MSG_ONE_KEY) || m->value.p == r->body ||
-		fixture_stats(f, LEARNER).slots_in_sync != 0)
+	if (to != LEARNER || m->verdict != VERDICT_SYNC || (m->flags & MSG_ONE_KEY) ||
+		m->value.p == r->body || fixture_stats(f, LEARNER).slots_in_sync != 0)
 		return false;
 	struct buf body = {.data = r->body, .cap = sizeof r->body, .max = sizeof r->body};
 	struct sync_entry entry;
 	for (struct bytes rest = m->value; sync_entry_decode(&rest, &entry) == 0;) {
-		if (!(entry.flags & SYNC_WRITTEN))
+		if ((older->nodes >> from & 1) && !(entry.flags & SYNC_WRITTEN))
 			entry.value = entry.name = (struct bytes){0};
 		assert_int_equal(sync_entry_encode(&body, &entry), 0);
 	}
@@ -63,8 +62,10 @@ static struct fixture *missed_by_two(bool stale)
 	return f;
 }
 
-static void learns_no_empty_value(unsigned older_nodes, bool stale)
+/* Returns for how many ms the learner was without the lock. */
+static unsigned learns_no_empty_value(unsigned older_nodes, bool stale)
 {
+	unsigned without_ms = 0;
 	struct older older = {.nodes = older_nodes};
 	struct fixture *f = missed_by_two(stale);
 	f->lose = leave_values_out;
@@ -83,32 +84,38 @@ static void learns_no_empty_value(unsigned older_nodes, bool stale)
 			fixture_result(f, fixture_read(f, LEARNER, "k", false));
 		if (read->r.outcome == OUT_OK)
 			assert_string_equal(read->value, "mine");
+		else
+			without_ms += 10;
 		fixture_run_ms(f, 10);
 	}
 	assert_true(older.rewritten > 0);
 	fixture_assert_copy(f, LEARNER, "k", "mine");
 	fixture_free(f);
+	return without_ms;
 }
 
+enum { NO_REPAIR_MS = 500 }; /* a repair takes T_wait */
 enum { ALL_OTHERS = 1 << 2 | 1 << 3 | 1 << 4 | 1 << 5 };
 
 static void lock_without_a_value_is_repaired(void **state)
 {
 	(void)state;
-	learns_no_empty_value(ALL_OTHERS, false);
+	(void)learns_no_empty_value(ALL_OTHERS, false);
 }
 
 static void stale_copy_does_not_pass_for_the_value(void **state)
 {
 	(void)state;
-	learns_no_empty_value(ALL_OTHERS, true);
+	(void)learns_no_empty_value(ALL_OTHERS, true);
 }
 
 static void value_comes_from_the_one_master_of_today(void **state)
 {
 	(void)state;
-	for (unsigned id = 2; id <= 4; id++)
-		learns_no_empty_value(ALL_OTHERS & ~(1U << id), true);
+	for (unsigned id = 2; id <= 4; id++) {
+		unsigned older_nodes = ALL_OTHERS & ~(1U << id);
+		assert_true(learns_no_empty_value(older_nodes, true) < NO_REPAIR_MS);
+	}
 }
 
 int main(void)
