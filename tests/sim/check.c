@@ -6,9 +6,8 @@
 
 const struct lease *lease_of(const struct world *w, unsigned id, unsigned k)
 {
-	const struct engine *e = w->node[id].engine;
-	const struct map_slot *s = map_find(&e->table.leases, w->key[k].hash);
-	return s == NULL ? NULL : lease_at(e, (uint32_t)s->value);
+	const struct node *n = &w->node[id];
+	return n->release->view.entry(n->engine, w->key[k].hash);
 }
 
 static bool live(const struct world *w, unsigned id, const struct lease *l)
@@ -27,8 +26,8 @@ static bool refuses(const struct world *w, unsigned id, unsigned k, const struct
 /* Its word counts for others. */
 static bool is_in_sync(const struct world *w, unsigned id, unsigned k)
 {
-	const struct engine *e = w->node[id].engine;
-	return w->node[id].up && is_master(w, id) && slot_votes(e, slot_of(e, w->key[k].hash));
+	const struct node *n = &w->node[id];
+	return n->up && is_master(w, id) && n->release->view.reports(n->engine, w->key[k].hash);
 }
 
 static bool is_held(struct ballot held, const struct belief *b)
@@ -248,7 +247,7 @@ static void check_maxn(struct world *w, unsigned id)
 		memset(n->maxn, 0, sizeof n->maxn);
 	for (unsigned k = 0; k < w->keys; k++) {
 		const struct lease *l = lease_of(w, id, k);
-		uint64_t maxn = free_maxn(n->engine, w->key[k].hash);
+		uint64_t maxn = n->release->view.sealed_n(n->engine, w->key[k].hash);
 		if (l != NULL && l->maxn > maxn)
 			maxn = l->maxn;
 		if (maxn < n->maxn[k])
@@ -259,7 +258,7 @@ static void check_maxn(struct world *w, unsigned id)
 		if (l != NULL && !(l->flags & LEASE_IN_REPAIR) &&
 			n->time.slow_ns > l->end_ns + 2 * WHEEL_TICK_NS &&
 			node_votes(w, id, w->key[k].hash) &&
-			engine_wait_ns(n->engine, &n->time) > 2 * WHEEL_TICK_NS)
+			n->release->engine.wait_ns(n->engine, &n->time) > 2 * WHEEL_TICK_NS)
 			violation(w, RUN_UNSAFE,
 				"expiry: node %u keeps key %u for %" PRIu64
 				" ns after its end, flags %x",
@@ -270,13 +269,14 @@ static void check_maxn(struct world *w, unsigned id)
 /* After a tick: everything of this node. */
 void check_node(struct world *w, unsigned id)
 {
-	const struct engine *e = w->node[id].engine;
+	const struct node *n = &w->node[id];
+	uint64_t entries = n->release->view.entries(n->engine);
 	if (w->opt->observers)
-		engine_validate(e);
+		n->release->engine.validate(n->engine);
 	check_maxn(w, id);
-	if (e->table.leases.count > w->keys)
+	if (entries > w->keys)
 		violation(w, RUN_UNSAFE, "bounds: %" PRIu64 " entries for %u keys on node %u",
-			e->table.leases.count, w->keys, id);
+			entries, w->keys, id);
 	for (unsigned k = 0; k < w->keys && !w->over; k++)
 		check_key(w, k);
 }
@@ -287,7 +287,7 @@ void check_all(struct world *w)
 		if (!w->node[id].up)
 			continue;
 		node_clocks(w, id);
-		engine_validate(w->node[id].engine);
+		w->node[id].release->engine.validate(w->node[id].engine);
 		check_node(w, id);
 	}
 }

@@ -149,9 +149,9 @@ static void check_missing(struct world *w, unsigned id, unsigned k, uint64_t who
 
 static void look_at_replica(struct world *w, unsigned id)
 {
-	const struct engine *e = w->node[id].engine;
+	const struct node *n = &w->node[id];
 	struct engine_stats s;
-	engine_stats(e, &s);
+	n->release->engine.stats(n->engine, &s);
 	if (s.lag_ns == UINT64_MAX || w->swarm.slews || w->swarm.weight[FAULT_SUSPEND] != 0)
 		return;
 	uint64_t age = s.lag_ns + s.lag_ns / 16 + MS;

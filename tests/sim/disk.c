@@ -51,7 +51,7 @@ void disk_want(struct world *w, unsigned id)
 	struct node *n = &w->node[id];
 	if (n->writing)
 		return;
-	bool reg = w->churn && members_wants_write(n->members, &n->writing_reg);
+	bool reg = w->churn && n->release->members.wants_write(n->members, &n->writing_reg);
 	if (n->asked_n == 0 && !reg)
 		return;
 	if (!reg)

@@ -293,7 +293,7 @@ static void all_agree(struct world *w, const struct members_target *t)
 	for (unsigned id = 1; id <= w->nodes && !w->over; id++) {
 		const struct node *n = &w->node[id];
 		bool master = false, replica = false;
-		engine_stats(n->engine, &s);
+		n->release->engine.stats(n->engine, &s);
 		for (unsigned i = 0; i < t->n_masters; i++)
 			master = master || t->masters[i] == id;
 		for (unsigned i = 0; i < t->n_replicas; i++)

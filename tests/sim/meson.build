@@ -3,8 +3,8 @@
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--exclude', '*'], fallback: 'unknown',
     input: 'commit.h.in', output: 'commit.h')
 sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'linear.c',
-    'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'saved.c', 'shard_node.c', 'sim.c', 'spaced.c', 'trace.c',
-    'world.c')
+    'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
+    'sim.c', 'spaced.c', 'trace.c', 'world.c')
 node_files = ['membership/members.c', 'membership/members_change.c', 'membership/members_plan.c', 'node/restart.c']
 node_sources = []
 foreach name : node_files
@@ -53,7 +53,8 @@ place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'p
     'place/main.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
     'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'linear.c',
-    'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'saved.c', 'spaced.c', 'trace.c', 'world.c')
+    'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
+    'trace.c', 'world.c')
 # Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.
 small_headers = meson.current_build_dir() / 'small'
 small_limits = custom_target('small_limits', output: 'small_limits.h',

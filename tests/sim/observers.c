@@ -22,7 +22,7 @@ void observers_start(struct world *w, unsigned id)
 		n->observed[k] = (struct observed_key){.fresh = true};
 		if (w->shard_level)
 			continue;
-		engine_step(n->engine, &n->time, &ev, &w->fx);
+		n->release->engine.step(n->engine, &n->time, &ev, &w->fx);
 		observers_hear(w, id);
 	}
 }

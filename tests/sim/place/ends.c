@@ -19,7 +19,7 @@ static void mend(struct world *w)
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		w->node[id].slow_ns = 0;
 		node_wake(w, id);
-		if (w->node[id].up && w->node[id].engine->stopping)
+		if (node_lingers(&w->node[id]))
 			node_stop(w, id);
 		if (!w->node[id].up)
 			node_start(w, id);

@@ -252,7 +252,7 @@ static bool lingers(struct world *w, unsigned who, const struct act *a)
 		trouble_lasts(run.change[who], most_ns + a->ttl * MS);
 		node_step(w, a->node, &(struct event){.type = EV_STOP}, -1);
 	}
-	if (!n->up || !n->engine->stopping)
+	if (!node_lingers(n))
 		return false;
 	node_clocks(w, a->node);
 	bool in_time = w->now < run.trouble[run.change[who]].begin + most_ns;
