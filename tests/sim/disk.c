@@ -142,9 +142,12 @@ static bool may_decide_again(const struct world *w, unsigned id, uint64_t epoch,
 	unsigned beyond = 0;
 	if (c->masters == 1u << id && hears)
 		return false;
-	for (unsigned o = 1; o <= w->nodes; o++)
-		beyond +=
-			o != id && (c->masters >> o & 1) && w->node[o].reg.committed.epoch > epoch;
+	for (unsigned o = 1; o <= w->nodes; o++) {
+		const struct node *n = &w->node[o];
+		/* Shards act by a configuration some time after it is on disk. */
+		uint64_t its = n->up ? n->config.epoch : n->reg.committed.epoch;
+		beyond += o != id && (c->masters >> o & 1) && its > epoch;
+	}
 	return c->epoch != epoch || shape_masters(c) - beyond >= shape_majority(c);
 }
 
