@@ -239,6 +239,35 @@ static void early_end(struct world *w)
 	s->read_percent = 50 + (unsigned)below(w, 50);
 }
 
+/* Locks that masters repair change hands quickly, while single types of messages fail on single
+ * links: each master sees another part of what happens. */
+static void routes(struct world *w)
+{
+	struct swarm *s = &w->swarm;
+	uint32_t attempt_ms = w->node[1].cfg.attempt_ms;
+	uint32_t lease_ms = attempt_ms * (3 + (uint32_t)below(w, 14));
+	quick_answers(w);
+	for (unsigned id = 1; id <= w->nodes; id++)
+		w->node[id].cfg.max_lease_ms = s->ttl_ms = lease_ms;
+	w->clients = 2 + (unsigned)below(w, 4);
+	s->lost_routes_ppm = (unsigned)below(w, 300000);
+	s->late_routes_ppm = (unsigned)below(w, 400000);
+	s->route_ns = (8 * MS * attempt_ms) >> below(w, 7);
+	s->think_ns = MS * attempt_ms >> (2 + below(w, 6));
+	s->releases = chance(w, 700000);
+	s->rest_ppm = some(w, 300000);
+	s->even_ttl = chance(w, 700000);
+	s->writers = chance(w, 700000) ? 0 : s->writers;
+	s->narrow_ppm = 0;
+	s->mistake_ppm = some(w, 400000);
+	s->read_percent = (unsigned)below(w, 80);
+	s->fault_ns = MS * attempt_ms * (1 + below(w, 10));
+	s->weight[FAULT_CRASH] = some(w, 10);
+	s->weight[FAULT_STOP] = some(w, 10);
+	s->weight[FAULT_RESET] = some(w, 10);
+	s->weight[FAULT_CUT] = some(w, 5);
+}
+
 static const struct {
 	const char *name;
 	void (*shape)(struct world *w);
@@ -251,6 +280,7 @@ static const struct {
 	[DRILL_EARLY_END] = {"early-end", early_end},
 	[DRILL_MEMBERS] = {"members", members},
 	[DRILL_RETURNING] = {"returning", returning},
+	[DRILL_ROUTES] = {"routes", routes},
 };
 
 void drill_choose(struct world *w)

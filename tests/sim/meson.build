@@ -44,6 +44,8 @@ test('sim_shorten', sim, args: ['--level', 'engine', '--shorten', '--seed', '1',
     suite: 'sim', timeout: 300)
 test('sim_observers', sim, args: ['--level', 'engine', '--observers', '--seed', '1', '--runs', '30', '--events', '20000'],
     suite: 'sim', timeout: 300)
+test('sim_routes', sim, args: ['--level', 'engine', '--drill', 'routes', '--seed', '1', '--runs', '15', '--events', '20000'],
+    suite: 'sim', timeout: 300)
 # Rules that are broken are missed, and so are clocks that go wrong beyond their bound.
 test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--few=' + sim_mutants.full_path()],
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
