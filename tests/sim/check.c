@@ -88,7 +88,7 @@ static void check_holders(struct world *w, unsigned k, const struct ballot *held
 	}
 }
 
-static bool was_released(const struct key *key, struct ballot uid)
+bool check_was_released(const struct key *key, struct ballot uid)
 {
 	for (unsigned i = 0; i < key->n_released && i < RELEASED_MAX; i++)
 		if (ballot_eq(key->released[i], uid))
@@ -123,7 +123,7 @@ static void check_remains(
 		return; /* the others have moved on, and leave it behind */
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		unsigned same = 0;
-		if (held[id].n == 0 || !was_released(&w->key[k], held[id]))
+		if (held[id].n == 0 || !check_was_released(&w->key[k], held[id]))
 			continue;
 		for (unsigned o = 1; o <= w->nodes; o++)
 			same += (f->there >> o & 1) && ballot_eq(held[o], held[id]) &&
@@ -151,7 +151,7 @@ static void check_majority(struct world *w, unsigned k, const struct ballot *hel
 	if (majority.n == 0)
 		return;
 	key->granted[key->n_granted++ % RELEASED_MAX] = majority;
-	if (was_released(key, majority))
+	if (check_was_released(key, majority))
 		violation(w, RUN_UNSAFE,
 			"resurrection: token %" PRIu64
 			" of key %u was released and is live on a majority",

@@ -2,8 +2,8 @@
 # Which code a seed was found with; asked at every build.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--exclude', '*'], fallback: 'unknown',
     input: 'commit.h.in', output: 'commit.h')
-sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'linear.c',
-    'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
+sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
+    'linear.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
     'sim.c', 'spaced.c', 'trace.c', 'world.c')
 node_files = ['membership/members.c', 'membership/members_change.c', 'membership/members_plan.c', 'node/restart.c']
 node_sources = []
@@ -54,8 +54,8 @@ test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--
 place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
     'place/main.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
     'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
-    'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'linear.c',
-    'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
+    'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
+    'linear.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
     'trace.c', 'world.c')
 # Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.
 small_headers = meson.current_build_dir() / 'small'

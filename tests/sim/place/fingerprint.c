@@ -95,6 +95,8 @@ static void print_machine(struct print *p, const struct world *w, const struct n
 		print_text(p, bytes_of(n->saved.entries, n->saved.bytes));
 	PRINT_FIELDS(p, &n->config, epoch, departed);
 	PRINT_FIELDS(p, n, asked, accepted_n);
+	for (unsigned k = 0; k < w->keys; k++)
+		PRINT_FIELDS(p, &n->words[k], free_n, released);
 	for (unsigned peer = 1; peer <= w->nodes; peer++)
 		print_word(p, n->up && n->heard[peer] ? 1 : n->unlinked_at[peer]);
 	if (!run.traits.replicas)

@@ -1,0 +1,126 @@
+/* What the proofs of protocol.md 3 assume of a single master, checked after each of its steps. A
+ * master that breaks one of these does harm only together with others, which takes far more luck.
+ */
+#include "sim.h"
+
+#include <inttypes.h>
+
+static bool is_message(const struct event *ev, enum msg_type type)
+{
+	return ev->type == EV_MSG && ev->msg.msg->type == type;
+}
+
+/* The master has got a RELEASE of the instance, or sends one as its coordinator. */
+static bool is_release(const struct world *w, const struct event *ev, struct ballot uid)
+{
+	for (unsigned i = 0; i < w->fx.n; i++) {
+		const struct msg *m = &w->fx.v[i].send.msg;
+		if (w->fx.v[i].type == FX_SEND && m->type == MSG_RELEASE && ballot_eq(m->uid, uid))
+			return true;
+	}
+	return is_message(ev, MSG_RELEASE) && ballot_eq(ev->msg.msg->uid, uid);
+}
+
+/* CLIENTS_MAX: no client believes in the instance. */
+static unsigned holder_of(const struct world *w, unsigned k, struct ballot uid)
+{
+	for (unsigned i = 0; i < w->clients; i++) {
+		const struct belief *b = &w->client[i].belief;
+		if (b->key == k && b->token == uid.n && b->cid == uid.cid && !b->passed_on &&
+			client_believes(w, &w->client[i]))
+			return i;
+	}
+	return CLIENTS_MAX;
+}
+
+/* Lemma 1: only its end, or a RELEASE of an earlier value, takes a valid lock from a master. */
+static void check_dropped(
+	struct world *w, unsigned id, unsigned k, const struct event *ev, const struct lease *l)
+{
+	const struct node *n = &w->node[id];
+	const struct master_words *was = &n->words[k];
+	if (n->time.slow_ns >= was->end_ns || is_release(w, ev, was->lock) ||
+		(l != NULL && !lease_is_live(l)))
+		return;
+	unsigned client = holder_of(w, k, was->lock);
+	if (client != CLIENTS_MAX)
+		violation(w, RUN_UNSAFE,
+			"dropped: client %u believes in token %" PRIu64
+			" of key %u, and node %u lets go of it",
+			client, was->lock.n, k, id);
+}
+
+/* A value that a master shows is one that a client has sent: they all have four bytes. */
+static void check_value(struct world *w, unsigned id, unsigned k, const struct lease *l)
+{
+	if (l->value_bytes != sizeof(uint32_t))
+		violation(w, RUN_UNSAFE,
+			"value: node %u holds token %" PRIu64 " of key %u with one of %u bytes", id,
+			l->token, k, l->value_bytes);
+}
+
+/* A master votes for nothing that it has called free, or whose release it has acknowledged. */
+static void check_vote(struct world *w, unsigned id, unsigned k, struct ballot uid)
+{
+	const struct master_words *said = &w->node[id].words[k];
+	if (uid.n <= said->free_n)
+		violation(w, RUN_UNSAFE,
+			"seal: node %u votes for %" PRIu64
+			" of key %u, and has called it free up to %" PRIu64,
+			id, uid.n, k, said->free_n);
+	if (ballot_eq(uid, said->released) && check_was_released(&w->key[k], uid))
+		violation(w, RUN_UNSAFE,
+			"seal: node %u votes for %" PRIu64
+			" of key %u, and has acknowledged its release",
+			id, uid.n, k);
+}
+
+static void note_answer(struct world *w, struct master_words *said, const struct msg *request)
+{
+	for (unsigned i = 0; i < w->fx.n; i++) {
+		const struct msg *m = &w->fx.v[i].send.msg;
+		if (w->fx.v[i].type != FX_SEND || m->type != MSG_REPLY || m->req != request->req ||
+			m->req_type != request->type)
+			continue;
+		if (m->req_type == MSG_READ && m->verdict == VERDICT_FREE && m->n > said->free_n)
+			said->free_n = m->n;
+		if (m->req_type == MSG_RELEASE && m->verdict == VERDICT_ACK &&
+			request->uid.n > said->released.n)
+			said->released = request->uid;
+	}
+}
+
+static void check_key_of(struct world *w, unsigned id, unsigned k, const struct event *ev)
+{
+	struct master_words *was = &w->node[id].words[k];
+	if (!is_master(w, id) || ev->type == EV_CONFIG || !node_votes(w, id, w->key[k].hash)) {
+		*was = (struct master_words){.released = was->released};
+		return;
+	}
+	const struct lease *l = lease_of(w, id, k);
+	bool holds = l != NULL && lease_is_live(l);
+	struct ballot uid = holds ? lease_uid(l) : (struct ballot){0};
+	if (was->lock.n != 0 && !ballot_eq(uid, was->lock))
+		check_dropped(w, id, k, ev, l);
+	if (holds)
+		check_value(w, id, k, l);
+	if (holds && !ballot_eq(uid, was->entry) && is_message(ev, MSG_TRYLOCK))
+		check_vote(w, id, k, uid);
+	was->entry = uid;
+	was->lock = holds && lease_is_visible(l) ? uid : (struct ballot){0};
+	was->end_ns = holds ? l->end_ns : 0;
+}
+
+void lemmas_check(struct world *w, unsigned id, const struct event *ev, int key)
+{
+	for (unsigned k = 0; k < w->keys; k++)
+		check_key_of(w, id, k, ev);
+	if (ev->type == EV_MSG && key >= 0)
+		note_answer(w, &w->node[id].words[key], ev->msg.msg);
+}
+
+void lemmas_forget(struct node *n)
+{
+	for (unsigned k = 0; k < KEYS_MAX; k++)
+		n->words[k] = (struct master_words){.released = n->words[k].released};
+}
