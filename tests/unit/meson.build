@@ -81,6 +81,7 @@ unit_tests = [
     ['waiter_far', files('test_waiter_far.c'), [fixture, engine_dep]],
     ['waiter_losses', files('test_waiter_losses.c'), [fixture, engine_dep]],
     ['waiter_leftovers', files('test_waiter_leftovers.c'), [fixture, engine_dep]],
+    ['waiter_refused', files('test_waiter_refused.c'), [fixture, engine_dep]],
     ['release_detour', files('test_release_detour.c'), [fixture, engine_dep]],
     ['lock_splits', files('test_lock_splits.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],

@@ -205,15 +205,15 @@ void ticket_taken(struct engine *e, const struct msg *m)
 	struct op *op = op_at(e, index - 1);
 	if (op->state != OPS_LOCK_PARKED || op->round != (uint32_t)(m->req >> 32))
 		return; /* it went on meanwhile */
-	/* Without room for a ticket the waiter tries by itself. */
 	op->looking = false;
 	op->has_ticket = m->verdict == VERDICT_ACK;
 	if (op->has_ticket) {
 		look_at_last(e, op);
 		op_queue(e, op)->first_until = m->n;
-	} else {
+	} else { /* the waiter tries by itself, although an earlier answer may have put that off */
+		uint64_t poll_ns = e->now.fast_ns + POLL_MS * NS_PER_MS, due_ns = try_due_ns(e, op);
 		op->owner = 0;
-		op_timer(e, op, op->try_ns);
+		op_timer(e, op, due_ns < poll_ns ? due_ns : poll_ns);
 	}
 }
 
