@@ -63,6 +63,9 @@ static void check_in_sync(struct world *w, unsigned k, const struct ballot *held
 		if (b->masters_epoch >= n->config.masters_epoch || refused[id] ||
 			is_held(held[id], b) || !is_in_sync(w, id, k))
 			continue;
+		const struct lease *l = lease_of(w, id, k);
+		if (l != NULL && n->release->view.doubt_follows(n->engine, l))
+			continue;
 		violation(w, RUN_UNSAFE,
 			"sync: client %u believes in token %" PRIu64
 			" of key %u, and node %u votes in epoch %" PRIu64

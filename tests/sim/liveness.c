@@ -380,6 +380,8 @@ void liveness_check(struct world *w)
 		w->client[i].belief.token = 0;
 	check_all(w);
 	lock_everything(w, round);
+	if (!w->over && w->opt->mixed)
+		spaced_upgrade(w, round);
 	if (!w->over)
 		wait_in_line(w, round);
 	if (w->over || !all_ended(w))

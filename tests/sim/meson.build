@@ -4,17 +4,25 @@ sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--excl
     input: 'commit.h.in', output: 'commit.h')
 sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
     'linear.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
-    'sim.c', 'spaced.c', 'trace.c', 'world.c')
+    'sim.c', 'spaced.c', 'trace.c', 'upgrades.c', 'world.c')
 node_files = ['membership/members.c', 'membership/members_change.c', 'membership/members_plan.c', 'node/restart.c']
 node_sources = []
 foreach name : node_files
     node_sources += files('../../src' / name)
 endforeach
 broken_args = ['-include', meson.current_source_dir() / 'mutant.h', '-DLOCKER_MUTANTS']
+# The first release, for mixed clusters. It is not under test itself: no sanitizers, no warnings.
+first_folder = meson.current_build_dir() / 'first'
+unpacked = run_command(find_program('python3'), files('releases/unpack.py'), meson.project_source_root(), first_folder, check: false)
+has_first = unpacked.returncode() == 0
+first_sources = has_first ? [unpacked.stdout().strip().split('\n'), 'releases/first.c'] : ['releases/no_first.c']
+first_args = has_first ? ['-w', '-iquote', first_folder, '-include', first_folder / 'names.h'] : []
+first_options = ['b_sanitize=none', 'b_lto=false', 'b_pgo=off', 'optimization=1']
+first_lib = static_library('first', first_sources, c_args: first_args, override_options: first_options, include_directories: inc)
 # The same for both programs.
 sim_objects = static_library('simulator', sim_files, sim_commit, c_args: broken_args,
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc).extract_all_objects(recursive: false)
-sim = executable('sim', node_sources, objects: sim_objects,
+sim = executable('sim', node_sources, objects: sim_objects, link_with: first_lib,
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc)
 # The engine and what decides when a node votes, with switches that break one rule each: mutants.patch.
 broken_names = node_files
@@ -29,7 +37,7 @@ broken_sources = custom_target('broken_rules', output: broken_outputs,
     command: [files('break_rules.py'), files('mutants.patch'), meson.project_source_root() / 'src', '@OUTDIR@', broken_names],
     depend_files: [files('mutants.patch'), engine_sources, node_sources])
 # What is broken here is not taken out of the libraries.
-sim_mutants = executable('sim_mutants', broken_sources, objects: sim_objects, c_args: broken_args,
+sim_mutants = executable('sim_mutants', broken_sources, objects: sim_objects, link_with: first_lib, c_args: broken_args,
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc)
 test('sim_engine', sim, args: ['--level', 'engine', '--seed', '1', '--runs', '50', '--events', '30000'],
     suite: 'sim', timeout: 300)
@@ -46,17 +54,20 @@ test('sim_observers', sim, args: ['--level', 'engine', '--observers', '--seed', 
     suite: 'sim', timeout: 300)
 test('sim_routes', sim, args: ['--level', 'engine', '--drill', 'routes', '--seed', '1', '--runs', '15', '--events', '20000'],
     suite: 'sim', timeout: 300)
+if has_first
+    test('sim_mixed', sim, args: ['--mixed', '--seed', '1', '--runs', '30', '--events', '20000'], suite: 'sim', timeout: 300)
+endif
 # Rules that are broken are missed, and so are clocks that go wrong beyond their bound.
 test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--few=' + sim_mutants.full_path()],
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
 place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
-    'place/main.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
+    'place/main.c', 'place/names.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
     'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
     'linear.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
-    'trace.c', 'world.c')
+    'trace.c', 'upgrades.c', 'world.c')
 # Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.
 small_headers = meson.current_build_dir() / 'small'
 small_limits = custom_target('small_limits', output: 'small_limits.h',
@@ -64,8 +75,11 @@ small_limits = custom_target('small_limits', output: 'small_limits.h',
     depend_files: files('../../src/base/limits.h', '../../src/engine/memory/map.h', '../../src/engine/memory/wheel.h',
         '../../src/engine/state/recovery.h', '../../src/engine/state/releases.h', '../../src/engine/state/replica.h',
         '../../src/engine/state/state.h', '../../src/wire/membership.h', '../../src/wire/sync.h'))
+small_args = ['-ULOCKER_DEBUG_CHECKS', '-iquote', small_headers, '-include', 'tests/sim/small_limits.h']
+small_first_lib = static_library('small_first', first_sources, small_limits, c_args: first_args + small_args,
+    override_options: first_options, include_directories: inc)
 place = executable('place', place_sources, sim_commit, small_limits, broken_sources, wire_sources, base_sources, hash_source,
-    c_args: broken_args + ['-DSIM_SMALL_WORLD', '-ULOCKER_DEBUG_CHECKS', '-iquote', small_headers, '-include', 'tests/sim/small_limits.h'],
+    c_args: broken_args + ['-DSIM_SMALL_WORLD'] + small_args, link_with: small_first_lib,
     override_options: ['b_sanitize=none', 'optimization=2'],
     dependencies: [xxhash], include_directories: inc)
 test('place_single_faults', place, suite: 'place', timeout: 600)
@@ -73,6 +87,10 @@ test('place_pairs', place, args: ['--fixed-masters', '--depth', '2', '--kinds', 
     priority: 2) # the longest begin first
 test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-20'], suite: 'place', timeout: 600)
 test('place_drawn_link', place, args: ['--scenario', 'drawn-link', '--variants', '1-300', '--depth', '0'], suite: 'place', timeout: 600)
+if has_first
+    test('place_mixed', place, args: ['--mixed', '--scenario', 'lock-release,write,restart,rolling,early-release,remove'],
+        suite: 'place', timeout: 600)
+endif
 # The rules that placed faults find when they are broken.
 test('place_mutants', place, args: ['--table', files('place/mutants.txt')], suite: 'place', timeout: 600)
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.

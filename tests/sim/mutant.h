@@ -159,6 +159,11 @@ enum mutant {
 	MUTANT_COPY_GAP_IGNORED, /* every log goes on where another ended */
 	MUTANT_COPY_OLD,         /* answers to older questions count */
 	MUTANT_COPY_LEASE_ANEW,  /* a lease begins anew where it is copied */
+	/* beside the first release, 2.5, 2.8 */
+	MUTANT_OLDER_CONFIRM, /* a CONFIRM of the first release is taken for a grant */
+	MUTANT_OLDER_VALUE,   /* a value that the first release left out of its report is empty */
+	MUTANT_OLDER_READ,    /* a late grant is voted for after a reader has heard its number */
+	MUTANT_OLDER_FLOOR,   /* ... or after a report has brought its number */
 	/* clocks, 2.1 */
 	MUTANT_CLOCK_WALL, /* leases are measured on the wall clock */
 	MUTANT_CLOCK_FAST, /* masters expire on the fast clock */

@@ -20,10 +20,13 @@ EVENTS = 20000
 # that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
-# Neither random runs nor placed faults have found these: test_engine_resync and test_engine_config do.
-UNIT_TESTED = ("sync-promiseless", "learn-revives")
+# Neither random runs nor placed faults have found these: test_engine_resync and test_engine_config do, and
+# test_engine_master.
+UNIT_TESTED = ("sync-promiseless", "learn-revives", "older-confirm")
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
+# This drill runs beside nodes of the first release.
+MIXED = "routes"
 # Runs that are made for them, not drawn: the simulator's --drill.
 DRILLED = {
     "update-short": "aside", "update-late": "aside", "release-shadowed": "aside",
@@ -31,6 +34,7 @@ DRILLED = {
     "read-any-absent": "early-end", "never-seen": "early-end", "restart-no-wait": "restarts",
     "tomb-short": "restarts", "heal-no-wait": "aside", "extend-late": "values",
     "extend-unconfirming": "values",
+    **dict.fromkeys(("older-confirm", "older-value", "older-read", "older-floor"), MIXED),
     **dict.fromkeys((
         "quorum-fixed", "epoch-ignored", "merge-none", "merge-one", "merge-keeps-live",
         "sync-unmerged", "report-told", "learn-revives", "joiner-votes", "removed-votes", "gate-off",
@@ -108,6 +112,7 @@ def simulate(sim, names, seed, runs, seconds, drill=None):
     words = [sim, "--seed", str(seed), "--runs", str(runs), "--events", str(EVENTS)]
     words += LYING if names == CLOCKS_LIE else ["--mutant", names] if names else []
     words += ["--drill", drill] if drill else []
+    words += ["--mixed"] if drill == MIXED else []
     with tempfile.TemporaryFile("w+") as out:
         child = subprocess.Popen(
             words, stdout=out, stderr=subprocess.STDOUT,

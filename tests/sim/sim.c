@@ -43,6 +43,8 @@ static const char help[] =
 	"  --trace          when a run fails, tell what happened last\n"
 	"  --trace-lines N  ... in that many lines (30, at most 262144)\n"
 	"  --history FILE   write what clients asked and heard, for another judge\n"
+	"  --mixed          some nodes run the first release, until they are upgraded (at level "
+	"engine)\n"
 	"  --observers      every key is observed at every node\n"
 	"  --redlock        releases are those of Redlock clients (at level engine)\n"
 	"  --shorten        holders also ask for a lease that ends earlier (at level engine)\n"
@@ -111,7 +113,7 @@ static void parse(struct options *o, int argc, char **argv)
 		{"observers", 0, NULL, 'o'}, {"quiet", 0, NULL, 'q'}, {"trace-lines", 1, NULL, 'T'},
 		{"mutant", 1, NULL, 'm'}, {"churn", 1, NULL, 'c'}, {"list-mutants", 0, NULL, 'L'},
 		{"drill", 1, NULL, 'D'}, {"redlock", 0, NULL, 'R'}, {"shorten", 0, NULL, 'S'},
-		{"twice", 0, NULL, '2'}, {"help", 0, NULL, 'H'}, {0}};
+		{"mixed", 0, NULL, 'M'}, {"twice", 0, NULL, '2'}, {"help", 0, NULL, 'H'}, {0}};
 	int c;
 	*o = (struct options){.seed = 1, .runs = 1, .events = 100000, .trace_lines = 30};
 	while ((c = getopt_long(argc, argv, "", names, NULL)) != -1) {
@@ -139,6 +141,8 @@ static void parse(struct options *o, int argc, char **argv)
 			o->lie_ppm = (unsigned)number(optarg);
 		else if (c == 'o')
 			o->observers = true;
+		else if (c == 'M')
+			o->mixed = true;
 		else if (c == 'R')
 			o->redlock = true;
 		else if (c == 'S')
@@ -161,6 +165,10 @@ static void parse(struct options *o, int argc, char **argv)
 	bool churn = o->churn == CHURN_ALWAYS || drill_changes(o->drill);
 	if (churn && (o->level == LEVEL_SHARD || o->churn == CHURN_NEVER))
 		usage("configurations change at level engine only, and not with --churn no", "");
+	if (o->mixed && (o->level == LEVEL_SHARD || o->nodes == 1))
+		usage("--mixed is for three masters or more, at level engine", "");
+	if (o->mixed && release_first == NULL)
+		usage("--mixed needs a build from a clone with its history", "");
 	if (o->lie_ppm > 400000)
 		usage("--lie is at most 400000", "");
 }

@@ -6,9 +6,10 @@
 
 enum { TRIES = 8, FAULTS_IN_A_ROW = 3 };
 
-enum spaced_fault { CUT_OFF, CRASHED, RESTARTED, STOOD_STILL, CHANGED };
+enum spaced_fault { CUT_OFF, CRASHED, RESTARTED, STOOD_STILL, CHANGED, UPGRADED };
 static const char *const names[] = {"a master was cut off", "a master crashed",
-	"a master was restarted", "a master stood still", "the masters changed"};
+	"a master was restarted", "a master stood still", "the masters changed",
+	"a node was upgraded"};
 
 /* What all steps work on. */
 struct spaced {
@@ -216,6 +217,60 @@ static void check_waiter(struct spaced *s)
 		violation(w, RUN_STUCK, "waiter: key %u is free and client 2 waits, after %s",
 			s->key, names[fault]);
 	s->holder = 2;
+}
+
+/* As the manual says: stop the node, start it with the new program, wait until it is active. */
+static void upgrade(struct spaced *s, unsigned id)
+{
+	struct world *w = s->w;
+	TRACE(w, "*** %s: %u", names[UPGRADED], id);
+	s->node = w->master[w->master[0] == id];
+	w->older &= (uint16_t) ~(1U << id);
+	node_stop(w, id);
+	while (!w->over && (!w->node[id].up || !spaced_masters_work(w))) {
+		extend_for(s, MS);
+		run_for(w, MS);
+	}
+	must_extend(s, UPGRADED);
+}
+
+static bool all_masters_hold(const struct spaced *s)
+{
+	for (unsigned i = 0; i < s->w->n; i++) {
+		const struct lease *l = lease_of(s->w, s->w->master[i], s->key);
+		if (l == NULL || !lease_is_visible(l))
+			return false;
+	}
+	return true;
+}
+
+/* A master misses a lock while it raises its ceiling, or if it has sealed that ballot. And the
+ * first release does not linger until that is repaired (protocol.md 4). */
+static void lock_at_all_masters(struct spaced *s)
+{
+	struct world *w = s->w;
+	for (unsigned tries = 0; tries < TRIES && !w->over; tries++) {
+		s->node = w->master[tries % w->n];
+		must_lock(s, s->holder, "before the upgrade");
+		run_for(w, 2 * (w->swarm.delay_ns + w->swarm.jitter_ns));
+		if (w->over || all_masters_hold(s))
+			return;
+		run_for(w, probe_longest_ms(w) * MS * 5 / 4 + 4 * attempt_ns(w));
+	}
+	violation(w, RUN_STUCK, "upgrade: key %u never gets the votes of all masters", s->key);
+}
+
+void spaced_upgrade(struct world *w, uint64_t round_ns)
+{
+	struct spaced s = {.w = w, .node = w->master[0], .round_ns = round_ns};
+	uint64_t lease_ns = probe_longest_ms(w) * MS;
+	lock_at_all_masters(&s);
+	for (unsigned id = 1; id <= w->nodes && !w->over; id++)
+		if (node_is_older(&w->node[id]))
+			upgrade(&s, id);
+	if (!w->over && !holds(&s) && w->n >= 3)
+		violation(w, RUN_STUCK, "upgrade: a holder that extends has lost key %u", s.key);
+	run_for(w, lease_ns * 5 / 4 + 4 * attempt_ns(w));
 }
 
 void spaced_check(struct world *w, uint64_t round_ns)

@@ -220,6 +220,7 @@ static void build(struct world *w)
 	}
 	engine_configs(w);
 	swarm_choose(w);
+	upgrades_choose(w);
 	net_init(w);
 	epochs_first(w);
 	change_init(w);
@@ -264,7 +265,7 @@ enum verdict_of_run world_simulate(struct world *w, const struct options *opt, u
 	w->now = 1000 * MS;
 	w->shard_level = opt->level == LEVEL_SHARD ||
 			 (opt->level == LEVEL_BY_SEED && !drill_changes(opt->drill) &&
-				 opt->churn != CHURN_ALWAYS && seed % 8 == 0);
+				 opt->churn != CHURN_ALWAYS && !opt->mixed && seed % 8 == 0);
 	build(w);
 	world_run(w, UINT64_MAX, opt->events);
 	if (!w->over)

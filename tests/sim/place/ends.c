@@ -115,6 +115,8 @@ static void hand_over(struct world *w)
 static void wait_for_all(struct world *w)
 {
 	uint64_t until = w->now + UINT64_C(4) * w->node[1].cfg.max_lease_ms * MS + 3 * SEC / 2;
+	if (run.scenario->older != 0) /* a queue owner of the first release may forget a waiter */
+		until += WAIT_MS * MS;
 	while (anybody_waits(w) && w->now < until && !w->over)
 		run_for(w, 10 * MS);
 	for (unsigned i = 0; i < CALLS_MAX && !w->over; i++) {

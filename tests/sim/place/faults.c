@@ -272,7 +272,7 @@ static bool says_nothing(const struct effects *fx)
 void fault_stepped(struct world *w, unsigned id, const struct event *ev)
 {
 	struct node *n = &w->node[id];
-	CHECK(n->engine->table.n_aborted < ABORTED_MAX); /* small_limits.py */
+	CHECK(node_is_older(n) || n->engine->table.n_aborted < ABORTED_MAX); /* small_limits.py */
 	bool quiet = ev->type == EV_TICK || ev->type == EV_LINK || ev->type == EV_MISSED ||
 		     ev->type == EV_TAKEN || ev->type == EV_STOP;
 	if (!n->up || (quiet && says_nothing(&w->fx)))

@@ -18,6 +18,9 @@ static const char help[] =
 	"The same scenario and faults give the same run.\n"
 	"\n"
 	"  --scenario NAME,...  these scenarios (all); NAME~N: variant N of it\n"
+	"                       NAME@13: nodes 1 and 3 run the first release; NAME@13+: until they "
+	"restart\n"
+	"  --mixed              each of them with every choice of such nodes\n"
 	"  --variants FROM-TO   these variants of each: other times, other nodes (0: as written)\n"
 	"  --depth N            most faults in a run, at most 4 (1)\n"
 	"  --fixed-masters      only scenarios in which the masters stay the same\n"
@@ -54,7 +57,7 @@ struct arguments {
 	struct search search;
 	const char *scenarios, *faults, *mutant, *table;
 	uint32_t first_variant, last_variant;
-	bool trace, points, fixed_masters;
+	bool trace, points, fixed_masters, mixed;
 };
 
 /* exit() in a child would make its parent read the table again. */
@@ -63,23 +66,6 @@ static _Noreturn void usage(const char *what, const char *value)
 	(void)fprintf(stderr, "place: %s%s; place --help tells more\n", what, value);
 	(void)fflush(stdout);
 	_exit(RUN_USAGE);
-}
-
-/* NAME or NAME~N, up to a comma or the end. NULL: there is none. */
-static const struct scenario *scenario_named(const char *name)
-{
-	size_t len = strcspn(name, "~,");
-	unsigned long variant = 0;
-	if (name[len] == '~') {
-		char *end;
-		variant = strtoul(name + len + 1, &end, 10);
-		if (variant == 0 || variant > UINT32_MAX || (*end != ',' && *end != '\0'))
-			return NULL;
-	}
-	for (const struct scenario *s = scenarios; s->name != NULL; s++)
-		if (strlen(s->name) == len && memcmp(s->name, name, len) == 0)
-			return scenario_variant(s, (uint32_t)variant);
-	return NULL;
 }
 
 /* What follows the first name of a list; NULL: nothing. */
@@ -215,6 +201,11 @@ static int check_table(const struct arguments *a)
 		line[strcspn(line, "\n")] = '\0';
 		if (line[0] == '#' || line[0] == '\0')
 			continue;
+		if (release_first == NULL && strchr(line, '@') != NULL) {
+			(void)printf(
+				"left out, for this build lacks the first release: %s\n", line);
+			continue;
+		}
 		rows++;
 		wrong += !check_row(line, a);
 	}
@@ -291,6 +282,10 @@ static void check_names(const struct arguments *a)
 		const struct scenario *s = scenario_named(at);
 		if (s == NULL)
 			usage("there is no such scenario, --list names them: ", at);
+		if (s->older != 0 && (a->mixed || a->last_variant != 0))
+			usage("--mixed and --variants take a name without @, not ", s->name);
+		if (s->older >> 1 >> scenario_nodes(s, a->search.masters) != 0)
+			usage("the scenario has not so many nodes: ", s->name);
 		if (s->varied && a->last_variant != 0)
 			usage("--variants are of a scenario as it is written, not of ", s->name);
 	}
@@ -304,7 +299,8 @@ static void parse(struct arguments *a, int argc, char **argv)
 		{"whole", 0, NULL, 'w'}, {"first", 0, NULL, '1'}, {"progress", 0, NULL, 'P'},
 		{"mutant", 1, NULL, 'm'}, {"faults", 1, NULL, 'f'}, {"trace", 0, NULL, 't'},
 		{"points", 0, NULL, 'p'}, {"table", 1, NULL, 'T'}, {"list", 0, NULL, 'l'},
-		{"all", 0, NULL, 'A'}, {"variants", 1, NULL, 'V'}, {"help", 0, NULL, 'h'}, {0}};
+		{"mixed", 0, NULL, 'X'}, {"all", 0, NULL, 'A'}, {"variants", 1, NULL, 'V'},
+		{"help", 0, NULL, 'h'}, {0}};
 	int c;
 	*a = (struct arguments){.search = {.depth = 1,
 					.masters = 3,
@@ -319,6 +315,8 @@ static void parse(struct arguments *a, int argc, char **argv)
 				(unsigned)number("--masters is 3 or 5, not ", optarg, 5);
 		else if (c == 'x')
 			a->fixed_masters = true;
+		else if (c == 'X')
+			a->mixed = true;
 		else if (c == 'k')
 			a->search.kinds = kinds_of(optarg);
 		else if (c == 'a' && plan_parse(optarg, &a->search.after) != NULL)
@@ -359,20 +357,43 @@ static void parse(struct arguments *a, int argc, char **argv)
 	if (a->search.masters != 3 && a->search.masters != 5)
 		usage("--masters is 3 or 5", "");
 	check_names(a);
+	bool older = a->mixed || (a->scenarios != NULL && strchr(a->scenarios, '@') != NULL);
+	if (older && release_first == NULL)
+		usage("nodes of the first release need a build from a clone with its history", "");
+	if (a->mixed && a->faults != NULL)
+		usage("--faults are those of one cluster: name its older nodes, as in NAME@13", "");
 	if ((a->trace || a->points) && a->faults == NULL)
 		usage("--trace and --points are of one run: give its --faults, or none", "");
 	if (a->faults != NULL && (a->scenarios == NULL || strchr(a->scenarios, ',') != NULL))
 		usage("--faults are those of one --scenario", "");
 }
 
-/* Returns the worst status so far. */
+/* Returns the worst status so far, as the next two do. */
+static int run_scenario(const struct scenario *s, const struct arguments *a, int worst)
+{
+	if (a->search.first_only && worst != RUN_OK)
+		return worst;
+	int status = in_a_child(a->faults != NULL ? run_once : run_all, s, a);
+	return status > worst ? status : worst;
+}
+
+/* Any of the nodes run the first release, and keep it or are upgraded when they start again. */
+static int run_mixes(const struct scenario *s, const struct arguments *a, int worst)
+{
+	uint16_t all = (uint16_t)((2U << scenario_nodes(s, a->search.masters)) - 2);
+	for (uint16_t older = 2; older <= all; older += 2) {
+		if (older != all)
+			worst = run_scenario(scenario_mixed(s, older, false), a, worst);
+		worst = run_scenario(scenario_mixed(s, older, true), a, worst);
+	}
+	return worst;
+}
+
 static int run_variant(const struct scenario *s, uint32_t n, const struct arguments *a, int worst)
 {
-	bool left_out = (a->fixed_masters && s->membership) || (n != 0 && s->exact);
-	if (left_out || (a->search.first_only && worst != RUN_OK))
+	if ((a->fixed_masters && s->membership) || (n != 0 && s->exact))
 		return worst;
-	int status = in_a_child(a->faults != NULL ? run_once : run_all, scenario_variant(s, n), a);
-	return status > worst ? status : worst;
+	return (a->mixed ? run_mixes : run_scenario)(scenario_variant(s, n), a, worst);
 }
 
 int main(int argc, char **argv)

@@ -119,6 +119,7 @@ enum deed {
 	WAITRELEASE,
 	WRITE, /* UPDATE of a value that the client has read */
 	BREAK, /* RELEASE by the token that the client has read, when its holder is gone */
+	EVICT, /* RELEASE by the value that the client has read, whatever its holder does */
 	/* of an operator, one after another */
 	SETNODES, /* at `node`: the masters, with `joins` and without `leaves`, and `replicas` */
 	RESTART,  /* the node is killed, and starts again after `ttl` */
@@ -131,6 +132,8 @@ enum deed {
 	SEVER,    /* the same for the links between the node and those; the others do without */
 	WALL,     /* the wall clock of the node is set forward by `ttl` seconds */
 };
+
+enum { WAIT_MS = 9000 }; /* of LOCK_WAIT */
 
 enum { OPERATOR = CLIENTS_MAX, OPERATOR_2, ACTORS };
 
@@ -170,6 +173,8 @@ struct scenario {
 	bool varied;      /* not as it is written: variants.c */
 	bool exact;       /* it has no variants */
 	uint8_t drawn;    /* its variants are scripts of their own: enum drawn */
+	uint16_t older;   /* a bit per node that runs the first release */
+	bool upgraded;    /* they start again with the present one */
 	bool unslewed;    /* BOOTTIME runs like RAW; else it differs by 5 % */
 	uint16_t attempt_ms;            /* 0: SHORT_ATTEMPT_MS */
 	uint16_t max_lease_ms;          /* 0: 400 */
@@ -202,6 +207,13 @@ void variant_node_struck(struct world *w, unsigned id, enum fault_kind fault);
 /* Notes what else of that section excuses a wait: a node misses a change of the masters, or a
  * master begins a lease late. To be called when the trouble of @f has begun. */
 void variant_struck(const struct world *w, struct placed f);
+
+/* ---- names.c ---- */
+
+/* Reads a name up to a comma or the end. NULL: there is no such scenario. */
+const struct scenario *scenario_named(const char *name);
+/* @s, in which the @older nodes run the first release. Valid until the next call. */
+const struct scenario *scenario_mixed(const struct scenario *s, uint16_t older, bool upgraded);
 
 /* ---- script.c: clients and operators do what the scenario says ---- */
 
@@ -265,7 +277,8 @@ struct run {
 	struct trouble trouble[TROUBLES_MAX];
 	unsigned troubles;
 	uint64_t extended_at[CLIENTS_MAX]; /* first EXTEND that succeeded after the last fault */
-	bool crowded;            /* a fault struck before the one before it was repaired */
+	/* A fault struck before the one before it was repaired, or nodes run the first release. */
+	bool crowded;
 	uint64_t leases_late_ns; /* a master may have begun a lease so late: variants.c */
 	struct muted muted[PLAN_MAX];
 	/* The points that came by, in order. */
@@ -274,6 +287,8 @@ struct run {
 };
 extern struct run run;
 
+/* Of the cluster that run_build() makes. */
+unsigned scenario_nodes(const struct scenario *s, unsigned masters);
 /* Builds the cluster of the scenario, with that many masters at least, and takes the snapshot with
  * which every run begins. Once in a process. */
 void run_build(const struct scenario *s, unsigned masters, bool trace);

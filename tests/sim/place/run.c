@@ -48,6 +48,12 @@ static void set_clocks(struct world *w, const struct scenario *s)
 		clock_set_rate(&w->client[i].clock, w->now, -rho);
 }
 
+unsigned scenario_nodes(const struct scenario *s, unsigned masters)
+{
+	unsigned known = s->masters != 0 ? s->masters : 3;
+	return (s->nodes > known ? s->nodes : known) + (masters > known ? masters - known : 0);
+}
+
 /* The scenario numbers its nodes from 1 on, masters first. Masters that it does not know of come
  * after them. */
 static void choose_masters(struct world *w, const struct scenario *s, unsigned masters)
@@ -55,7 +61,7 @@ static void choose_masters(struct world *w, const struct scenario *s, unsigned m
 	unsigned known = s->masters != 0 ? s->masters : 3;
 	unsigned nodes = s->nodes > known ? s->nodes : known;
 	w->n = masters > known ? masters : known;
-	w->nodes = nodes + w->n - known;
+	w->nodes = scenario_nodes(s, masters);
 	CHECK(w->nodes <= NODES_MAX);
 	for (unsigned i = 0; i < w->n; i++)
 		w->master[i] = (uint8_t)(i < known ? i + 1 : nodes + i - known + 1);
@@ -70,6 +76,7 @@ static void configure(struct world *w, const struct scenario *s)
 		.quick_starts = true,
 		.slews = true,
 		.move_ns = 1,
+		.upgrade_ppm = s->upgraded ? 1000000 : 0,
 		.writers = CLIENTS_MAX,
 		.drift_ppm = 1000};
 	for (unsigned k = 0; k < w->keys; k++) {
@@ -94,6 +101,8 @@ static void configure(struct world *w, const struct scenario *s)
 			.tomb_buckets = 1};
 		memcpy(n->cfg.masters, w->master, w->n);
 		n->memory_bytes = engine_memory_bytes(&n->cfg);
+		if (s->older != 0 && release_first->engine.memory_bytes(&n->cfg) > n->memory_bytes)
+			n->memory_bytes = release_first->engine.memory_bytes(&n->cfg);
 		n->memory = snapshot_alloc(n->memory_bytes);
 		if (w->churn)
 			n->members = snapshot_alloc(members_bytes());
@@ -111,6 +120,7 @@ void run_build(const struct scenario *s, unsigned masters, bool trace)
 	prng_seed(&w->rng, 1);
 	w->now = 1000 * MS;
 	w->churn = s->membership;
+	w->older = s->older;
 	w->copies = script_traits(s).replicas;
 	w->keys = script_traits(s).keys;
 	w->clients = CLIENTS_MAX;
@@ -144,6 +154,7 @@ static void begin(struct world *w, const struct plan *p)
 	run.traits = script_traits(s);
 	run.plan = p;
 	run.start = w->now;
+	run.crowded = s->older != 0;
 	for (unsigned i = 0; i < w->n; i++)
 		run.masters[OPERATOR] |= (uint16_t)(1u << w->master[i]);
 	run.masters[OPERATOR_2] = run.masters[OPERATOR];
@@ -201,7 +212,8 @@ enum verdict_of_run run_to_end(void)
 		run.merged = !run_script(w);
 		if (run.merged)
 			return RUN_OK;
-		if (!w->over && run.plan->n == 0 && run.refused && !run.scenario->varied)
+		if (!w->over && run.plan->n == 0 && run.refused && !run.scenario->varied &&
+			!run.crowded)
 			violation(w, RUN_STUCK,
 				"refused: nothing went wrong, and a client waited in vain");
 		if (!w->over)

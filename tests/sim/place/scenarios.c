@@ -423,6 +423,16 @@ const struct scenario scenarios[] = {
 		.acts = ACTS{{0, OPERATOR, ISOLATE, 3, 12}, {4, A, LOCK, 1, 100},
 			{30, OPERATOR, ISOLATE, 1, 60}, {34, A, EXTEND, 1, 3000}, {900, B, READ, 2},
 			{920, OPERATOR, RESTART, 2}, {1100, B, READ, 3}, {0}}},
+	{"next-read", "a lock passes on at once, and is read at a far master", .ms = 200, .far = 3,
+		.faults_ms = 40,
+		.acts = ACTS{{0, A, LOCK, 1, 390}, {10, A, RELEASE, 1}, {12, B, LOCK, 2, 390},
+			{24, C, READ, 1}, {0}}},
+	{"early-release",
+		"a lock is read and released, maybe before its coordinator has the votes; a master "
+		"restarts",
+		.ms = 200, .nodes = 4, .faults_ms = 60,
+		.acts = ACTS{{0, A, LOCK_WAIT, 4, 390}, {2, B, READ, 1}, {2, B, EVICT, 1},
+			{12, OPERATOR, RESTART, 3}, {0}}},
 	{"drawn", "nothing happens; but each variant is a script of its own, drawn at random",
 		.ms = 10, .drawn = DRAWN_ANY,
 		.without =

@@ -46,6 +46,7 @@ static enum op_kind kind_of(enum deed what)
 	case RELEASE:
 	case STRAY:
 	case BREAK:
+	case EVICT:
 		return OP_RELEASE;
 	case UPDATE:
 	case WRITE:
@@ -68,7 +69,7 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call, c
 	call->ttl_ms = a->ttl;
 	call->has_ttl = true;
 	call->wait = a->what == LOCK_WAIT;
-	call->wait_ms = call->wait ? 9000 : 0;
+	call->wait_ms = call->wait ? WAIT_MS : 0;
 	if (again || a->what == TAKE) {
 		call->idempotent = true;
 	} else if (a->what == RELOCK) {
@@ -114,6 +115,10 @@ static void fill_in(struct world *w, struct client *c, struct call *call, const 
 		call->own_value = false;
 		call->any_value = call->has_token = true;
 		call->token = c->seen_token;
+	} else if (a->what == EVICT) {
+		call->own_value = false;
+		call->value = c->seen_value;
+		client_share(w, call->value);
 	} else if (call->kind == OP_WAITFOR || call->kind == OP_WAITRELEASE) {
 		call->wait_ms = 300;
 	} else if (call->kind != OP_READ_QUORUM) {
@@ -147,6 +152,7 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case BREAK:
 		return is_abandoned(w, c);
 	case WRITE:
+	case EVICT:
 		return c->seen_token != 0;
 	default:
 		return true;
@@ -250,7 +256,10 @@ static bool lingers(struct world *w, unsigned who, const struct act *a)
 		run.tried[who] = true;
 		run.change[who] = trouble_begins(w, TROUBLE_RESTART);
 		trouble_lasts(run.change[who], most_ns + a->ttl * MS);
-		node_step(w, a->node, &(struct event){.type = EV_STOP}, -1);
+		if (node_is_older(n)) /* the first release does not linger */
+			node_stop_for(w, a->node, a->ttl * MS);
+		else
+			node_step(w, a->node, &(struct event){.type = EV_STOP}, -1);
 	}
 	if (!node_lingers(n))
 		return false;

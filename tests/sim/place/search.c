@@ -149,7 +149,7 @@ static void extend_plan(struct plan *p, unsigned more)
 	unsigned first = run.last_struck, n = run.points;
 	CHECK(n < POINTS_MAX); /* or later ones would be left out */
 	if (more == 1) {
-		if (!search->whole)
+		if (!search->whole && run.scenario->older == 0) /* no fingerprint of that release */
 			seen_build(state_bits(n));
 		place_last_fault(p);
 		return;

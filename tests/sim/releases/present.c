@@ -33,6 +33,11 @@ static bool lingers(const struct engine *e)
 	return e->stopping;
 }
 
+static bool doubt_follows(const struct engine *e, const struct lease *l)
+{
+	return false;
+}
+
 const struct release_code release_present = {
 	.name = "present",
 	RELEASE_CALLS,
@@ -43,5 +48,6 @@ const struct release_code release_present = {
 		.votes = votes,
 		.reports = votes,
 		.in_sync = in_sync,
-		.lingers = lingers},
+		.lingers = lingers,
+		.doubt_follows = doubt_follows},
 };

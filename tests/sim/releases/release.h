@@ -32,6 +32,8 @@ struct engine_views {
 	bool (*reports)(const struct engine *e, uint64_t hash); /* to a master that restarts */
 	bool (*in_sync)(const struct engine *e);                /* as in struct restart_news */
 	bool (*lingers)(const struct engine *e);
+	/* When this entry ends, the key is in doubt because of another instance. */
+	bool (*doubt_follows)(const struct engine *e, const struct lease *l);
 };
 
 /* As in node/restart.h. */
