@@ -213,7 +213,7 @@ enum verdict_of_run run_to_end(void)
 		if (run.merged)
 			return RUN_OK;
 		if (!w->over && run.plan->n == 0 && run.refused && !run.scenario->varied &&
-			!run.crowded)
+			run.scenario->older == 0)
 			violation(w, RUN_STUCK,
 				"refused: nothing went wrong, and a client waited in vain");
 		if (!w->over)
