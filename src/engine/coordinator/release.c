@@ -101,6 +101,47 @@ void release_send(
 	round_self(e, op, &m, next_repeat_ns(e));
 }
 
+/* The answer of a master that holds the lock which the client means, with its first value. NULL:
+ * there is none, or the answers leave open which instance it is. */
+static const struct answer *only_lock(const struct engine *e, const struct op *op)
+{
+	const struct answer *lock = NULL;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		if (op->verdicts[i] == VERDICT_PROMISE && !(op->flags[i] & MSG_UNCONFIRMED))
+			lock = &op->answers[i];
+	for (unsigned i = 0; i < e->cfg.n_masters && lock != NULL; i++) {
+		const struct answer *a = &op->answers[i];
+		if (op->verdicts[i] != VERDICT_PROMISE)
+			continue;
+		bool meant = release_is_of(e, op, a->uid.n, answer_value(e, a));
+		bool first = version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) == 0;
+		bool rival = !meant && (op->flags[i] & MSG_UNCONFIRMED);
+		if (ballot_eq(a->uid, lock->uid) ? !meant || !first : !rival)
+			return NULL;
+	}
+	return lock;
+}
+
+/* A lock was on a bare majority, and one of these masters is away or in doubt. Nobody can extend
+ * it, and the key would be shut until its end. A master that has taken a write refuses this guard.
+ */
+bool release_of_few(struct engine *e, struct op *op)
+{
+	if (op->state != OPS_PREPARE || op->goal != GOAL_RELEASE || !round_in_window(e, op))
+		return false;
+	const struct answer *lock = only_lock(e, op);
+	if (lock == NULL || (op->was_live && !ballot_eq(lock->uid, op->uid)))
+		return false;
+	unsigned told = round_count(e, op, VERDICT_PROMISE) + round_count(e, op, VERDICT_ABSENT);
+	unsigned without = told - round_count_uid(e, op, VERDICT_PROMISE, lock->uid);
+	unsigned taken = round_count(e, op, VERDICT_BUSY) + round_count(e, op, VERDICT_HIGHER);
+	if (told < e->masters.majority || without >= e->masters.blocking || taken != 0)
+		return false;
+	op->held_ns = lock->held_ns;
+	release_send(e, op, lock->uid, (struct version){op->b.n, op->b.cid, GUARD_FIRST_VALUE}, 0);
+	return true;
+}
+
 /* The guard of a master that is promised to a rival stands against the RELEASE, but with a majority
  * sealed nothing can be done with its copy any more. Where other nodes are asked for the same
  * release, those that are silent may be promised as well. The masters of @mask are told, too. */

@@ -314,7 +314,7 @@ static void round_lost(struct engine *e, struct op *op)
 			count_bits(op->answered) == e->cfg.n_masters);
 	if (round_count(e, op, VERDICT_ABSENT) >= e->masters.majority) /* as in extend.c */
 		absent(e, op);
-	else if (finish_release(e, op))
+	else if (finish_release(e, op) || release_of_few(e, op))
 		return;
 	else if (round_count(e, op, VERDICT_LIMIT) >= e->masters.blocking)
 		goal_failed(e, op, OUT_LIMIT);

@@ -117,7 +117,7 @@ static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint
 	struct lease *l = lease_at(e, ref);
 	/* No master has reported its value: the first release tells only written ones. */
 	bool unknown = j->keeps && (l->flags & LEASE_REPORTED) && l->value_bytes == 0 &&
-		       version_cmp(lease_vb(e, l), (struct version){l->token, l->cid, 0}) == 0;
+		       lease_has_first_value(e, l);
 	if (unknown || may_be_released(e, l)) {
 		lease_put_in_doubt(e, ref, lease_uid(l), l->end_ns);
 		repair_later(e, hash, lease_key(l));

@@ -145,8 +145,7 @@ void promise_pass_on(struct engine *e, uint32_t ref)
 {
 	const struct lease *l = lease_at(e, ref);
 	bool late = lease_held_ns(l, &e->now) > e->attempt_ns / 2;
-	/* A TRYLOCK carries the first value. */
-	bool written = version_cmp(lease_vb(e, l), (struct version){l->token, l->cid, 0}) != 0;
+	bool written = !lease_has_first_value(e, l); /* a TRYLOCK carries the first value */
 	if (!lease_is_live(l) || (l->flags & LEASE_ASKED) || late || written ||
 		!has_lost_coordinator(e, l))
 		return;

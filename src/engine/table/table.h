@@ -32,6 +32,12 @@ void lease_verify(struct engine *e, uint32_t ref);
 uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct bytes value);
 struct version lease_vb(const struct engine *e, const struct lease *l);
 struct version lease_pb(const struct engine *e, const struct lease *l);
+
+static inline bool lease_has_first_value(const struct engine *e, const struct lease *l)
+{
+	return version_cmp(lease_vb(e, l), (struct version){l->token, l->cid, 0}) == 0;
+}
+
 uint64_t lease_last_op(const struct engine *e, const struct lease *l);
 /* May this coordinator write or release in one round, without PREPARE? */
 bool lease_is_sticky(const struct engine *e, const struct lease *l, uint16_t slot);
