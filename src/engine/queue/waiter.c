@@ -211,9 +211,10 @@ void ticket_taken(struct engine *e, const struct msg *m)
 		look_at_last(e, op);
 		op_queue(e, op)->first_until = m->n;
 	} else { /* the waiter tries by itself, although an earlier answer may have put that off */
-		uint64_t poll_ns = e->now.fast_ns + POLL_MS * NS_PER_MS, due_ns = try_due_ns(e, op);
+		uint64_t poll_ns = e->now.fast_ns + POLL_MS * NS_PER_MS;
+		op->try_ns = op->try_ns < poll_ns ? op->try_ns : poll_ns;
 		op->owner = 0;
-		op_timer(e, op, due_ns < poll_ns ? due_ns : poll_ns);
+		wait_for_turn(e, op);
 	}
 }
 
