@@ -33,7 +33,8 @@ static unsigned holder_of(const struct world *w, unsigned k, struct ballot uid)
 	return CLIENTS_MAX;
 }
 
-/* Lemma 1: only its end, or a RELEASE of an earlier value, takes a valid lock from a master. */
+/* Lemma 1: only its end takes a valid lock from a master. Or a RELEASE, which may be of an earlier
+ * value: check.c judges what is left after that. */
 static void check_dropped(
 	struct world *w, unsigned id, unsigned k, const struct event *ev, const struct lease *l)
 {

@@ -227,7 +227,10 @@ static void upgrade(struct spaced *s, unsigned id)
 	s->node = w->master[w->master[0] == id];
 	w->older &= (uint16_t) ~(1U << id);
 	node_stop(w, id);
+	uint64_t until = w->now + 4 * (probe_longest_ms(w) * MS + 5 * attempt_ns(w)) + 5 * SEC;
 	while (!w->over && (!w->node[id].up || !spaced_masters_work(w))) {
+		if (w->now > until)
+			violation(w, RUN_STUCK, "upgrade: node %u never becomes active", id);
 		extend_for(s, MS);
 		run_for(w, MS);
 	}
