@@ -35,7 +35,7 @@ static enum outcome release_at_last(struct fixture *f, unsigned id, const char *
 
 static void assert_passes_on(struct fixture *f, unsigned id)
 {
-	assert_true(fixture_is_ok(f, fixture_release(f, id, "k", "mine")));
+	assert_int_equal(fixture_outcome(f, fixture_release(f, id, "k", "mine")), OUT_UNKNOWN);
 	fixture_lock_ok(f, id, "k", "next", TTL_MS);
 	fixture_free(f);
 }
@@ -50,15 +50,17 @@ static void holder_releases_beside_a_master_in_doubt(void **state)
 	}
 }
 
-static uint64_t guard_seq;
+static uint64_t guard_seq, prepare_req;
 
-static bool note_guard(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+static bool note_request(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
 	(void)f;
 	(void)from;
 	(void)to;
 	if (m->type == MSG_RELEASE && m->b.n != 0)
 		guard_seq = m->b.seq;
+	if (m->type == MSG_PREPARE)
+		prepare_req = m->req;
 	return false;
 }
 
@@ -67,7 +69,7 @@ static void holder_releases_while_a_master_is_away(void **state)
 	(void)state;
 	struct fixture *f = locked_without_master_3();
 	fixture_crash(f, 1);
-	f->lose = note_guard;
+	f->lose = note_request;
 	assert_passes_on(f, 3);
 	assert_int_equal(guard_seq, GUARD_FIRST_VALUE);
 }
@@ -83,7 +85,13 @@ static void holder_repeats_a_release_that_was_cut_off(void **state)
 	fixture_lose_reply(f, 0, 1, MSG_RELEASE);
 	(void)fixture_release(f, 1, "k", "mine");
 	fixture_crash(f, 1);
-	assert_passes_on(f, 2);
+	fixture_lose(f, 2, 5, MSG_RELEASE);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "mine")), OUT_UNKNOWN);
+	fixture_let_go(f);
+	fixture_run_ms(f, 200); /* it is repeated to who has missed it */
+	assert_int_equal(fixture_stats(f, 5).leases, 0);
+	fixture_lock_ok(f, 2, "k", "next", TTL_MS);
+	fixture_free(f);
 }
 
 static void stranger_releases_nothing(void **state)
@@ -148,26 +156,87 @@ static void leave_promise(struct fixture *f, const char *value)
 	assert_int_equal(fixture_stats(f, 3).promises, 1);
 }
 
-static void loser_of_the_race_releases_nothing(void **state)
+static void loser_of_the_race_leaves_the_lock(void **state)
 {
 	(void)state;
 	struct fixture *f = locked_without_master_3();
 	leave_promise(f, "loser");
 	fixture_crash(f, 1);
-	assert_int_not_equal(release_at_last(f, 3, "loser"), OUT_OK);
-	assert_int_equal(release_at_last(f, 3, "mine"), OUT_OK);
-	fixture_free(f);
+	assert_int_equal(release_at_last(f, 3, "loser"), OUT_UNKNOWN);
+	fixture_assert_copy(f, 2, "k", "mine");
+	assert_passes_on(f, 3);
 }
 
-/* The client may hold either, and would hear OK while its lock stays. */
-static void two_instances_of_one_value_are_not_told_apart(void **state)
+/* The client may hold either. It hears UNKNOWN, and its repetition takes the other one. */
+static void two_instances_of_one_value_go_one_after_the_other(void **state)
 {
 	(void)state;
 	struct fixture *f = locked_without_master_3();
 	leave_promise(f, "mine");
 	fixture_crash(f, 1);
-	assert_int_not_equal(release_at_last(f, 3, "mine"), OUT_OK);
+	assert_int_equal(release_at_last(f, 3, "mine"), OUT_UNKNOWN);
+	fixture_assert_copy(f, 2, "k", "mine");
+	assert_passes_on(f, 3);
+}
+
+/* The master that is away has answered the client, and its CONFIRM is lost. */
+static void holder_releases_what_is_left_as_a_promise(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lose(f, 1, 0, MSG_CONFIRM);
+	fixture_lock_missed_by(f, 1, 3, "k", "mine", TTL_MS);
+	fixture_run_ms(f, 600);
+	assert_int_equal(fixture_stats(f, 2).promises, 1);
+	fixture_crash(f, 1);
+	assert_passes_on(f, 3);
+}
+
+/* Master 1 has the lock, but does not vote for a moment. The danger: UNKNOWN where OK is to be had.
+ */
+static void release_waits_for_a_master_that_learns(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 3, "k", "mine", TTL_MS);
+	fixture_delay_reply(f, 1, 4, MSG_PREPARE);
+	f->lose = note_request;
+	uint64_t tag = fixture_release(f, 4, "k", "mine");
+	f->n_rules = 0;
+	fixture_msg(f, 1, 4,
+		(struct msg){.type = MSG_REPLY,
+			.req_type = MSG_PREPARE,
+			.req = prepare_req,
+			.verdict = VERDICT_RESYNC});
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
 	fixture_free(f);
+}
+
+/* A machine that loses its power leaves its links up. The first RELEASE finds that out. */
+static void holder_releases_beside_a_silent_master(void **state)
+{
+	(void)state;
+	struct fixture *f = locked_without_master_3();
+	fixture_pause(f, 1, true);
+	uint64_t tag = fixture_release(f, 3, "k", "mine");
+	fixture_run_ms(f, 1010);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+	assert_passes_on(f, 3);
+}
+
+/* The coordinator hears the same as of a lock on a bare majority. The danger: OK tells a client
+ * that its lock has lasted, although another one has written over it and released it. */
+static void remains_of_a_lock_are_not_called_released(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "mine", TTL_MS);
+	fixture_cut(f, 1, 2, true);
+	assert_true(fixture_is_ok(f, fixture_update(f, 1, "k", "mine", "heir")));
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "heir")));
+	fixture_run_ms(f, 600);
+	fixture_crash(f, 1);
+	assert_passes_on(f, 3);
 }
 
 /* The release could not succeed, and the holder may want to keep its lock. */
@@ -191,7 +260,7 @@ static void copy_that_was_left_behind_is_no_lock(void **state)
 	fixture_lose(f, 1, 2, MSG_RELEASE);
 	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "mine")));
 	leave_promise(f, "next");
-	assert_int_not_equal(release_at_last(f, 2, "mine"), OUT_OK);
+	assert_int_equal(release_at_last(f, 2, "mine"), OUT_BUSY);
 	fixture_free(f);
 }
 
@@ -228,8 +297,12 @@ int main(void)
 		cmocka_unit_test(stranger_releases_nothing),
 		cmocka_unit_test(value_that_may_not_count_releases_nothing),
 		cmocka_unit_test(guard_fits_no_copy_that_was_written_over),
-		cmocka_unit_test(loser_of_the_race_releases_nothing),
-		cmocka_unit_test(two_instances_of_one_value_are_not_told_apart),
+		cmocka_unit_test(loser_of_the_race_leaves_the_lock),
+		cmocka_unit_test(two_instances_of_one_value_go_one_after_the_other),
+		cmocka_unit_test(holder_releases_what_is_left_as_a_promise),
+		cmocka_unit_test(release_waits_for_a_master_that_learns),
+		cmocka_unit_test(holder_releases_beside_a_silent_master),
+		cmocka_unit_test(remains_of_a_lock_are_not_called_released),
 		cmocka_unit_test(nothing_is_removed_without_a_majority),
 		cmocka_unit_test(copy_that_was_left_behind_is_no_lock),
 		cmocka_unit_test(release_does_not_go_on_with_the_next_instance),

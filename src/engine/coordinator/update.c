@@ -341,6 +341,8 @@ void prepare_answered(struct engine *e, struct op *op)
 			prepared(e, op, uid);
 		else
 			round_wait(e, op);
+	} else if (op->goal == GOAL_RELEASE && !round_is_awaited(e, op)) {
+		(void)release_of_few(e, op); /* the others are silent */
 	}
 }
 
