@@ -74,7 +74,6 @@ static void configure(struct world *w, const struct scenario *s)
 		.think_ns = 100000,
 		.files = true,
 		.quick_starts = true,
-		.slews = true,
 		.move_ns = 1,
 		.upgrade_ppm = s->upgraded ? 1000000 : 0,
 		.writers = CLIENTS_MAX,
