@@ -66,12 +66,29 @@ static void report_hides_no_confirm(void **state)
 	fixture_free(f);
 }
 
+/* The other master leaves in the middle of a comparison. Danger: this one waits for a report for
+ * ever, is not active, and holds up the next change of the masters. */
+static void comparison_ends_when_the_master_is_left_alone(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(2, 2, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_missed(f, 1);
+	fixture_run_ms(f, 10);
+	assert_false(fixture_is_active(f, 1));
+	fixture_change_masters(f, &m, 0, 2);
+	fixture_run_ms(f, ATTEMPT_MS);
+	assert_true(fixture_is_active(f, 1));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lost_question_is_asked_again),
 		cmocka_unit_test(comparison_ends_while_a_master_cannot_report),
 		cmocka_unit_test(report_hides_no_confirm),
+		cmocka_unit_test(comparison_ends_when_the_master_is_left_alone),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -177,7 +177,8 @@ static void begin_compare(struct engine *e)
 	}
 	e->recovery.compare_wanted = false;
 	e->recovery.comparing = true;
-	e->recovery.next_compare = 0;
+	/* The other masters may have left since it was wanted. */
+	e->recovery.next_compare = e->cfg.n_masters > 1 ? 0 : e->cfg.slots;
 }
 
 /* The next slot that a free place can take up. */
