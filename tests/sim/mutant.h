@@ -160,6 +160,7 @@ enum mutant {
 	/* replicas, 2.9 */
 	MUTANT_COPY_GAP_IGNORED, /* every log goes on where another ended */
 	MUTANT_COPY_OLD,         /* answers to older questions count */
+	MUTANT_COPY_END_UNTOLD,  /* an end that a master takes over from others is not logged */
 	MUTANT_COPY_LEASE_ANEW,  /* a lease begins anew where it is copied */
 	/* beside the first release, 2.5, 2.8 */
 	MUTANT_OLDER_CONFIRM, /* a CONFIRM of the first release is taken for a grant */

@@ -143,6 +143,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_CONFIG_VOLATILE] = "config-volatile",
 	[MUTANT_COPY_GAP_IGNORED] = "copy-gap-ignored",
 	[MUTANT_COPY_OLD] = "copy-old",
+	[MUTANT_COPY_END_UNTOLD] = "copy-end-untold",
 	[MUTANT_COPY_LEASE_ANEW] = "copy-lease-anew",
 	[MUTANT_OLDER_CONFIRM] = "older-confirm",
 	[MUTANT_OLDER_VALUE] = "older-value",

@@ -226,6 +226,23 @@ static void test_copy_tells_what_remains(void **state)
 	fixture_free(f);
 }
 
+/* Its master misses an EXTEND, and has the later end from a comparison. The danger: the replica
+ * calls a key free that all masters hold. */
+static void test_copy_hears_of_an_end_that_is_taken_over(void **state)
+{
+	(void)state;
+	struct fixture *f = following(one_slot);
+	fixture_lock_ok(f, 2, "k", "v", 1000);
+	fixture_run_ms(f, 100);
+	fixture_lose(f, 2, 1, MSG_EXTEND);
+	assert_true(fixture_is_ok(f, fixture_extend(f, 2, "k", "v", 30000)));
+	fixture_missed(f, 1);
+	fixture_run_ms(f, 2000);
+	fixture_assert_copy(f, 1, "k", "v");
+	assert_copy(f, "k", "v");
+	fixture_free(f);
+}
+
 /* A key that its master has missed, and heals. */
 static void test_copy_hears_of_what_is_healed(void **state)
 {
@@ -523,6 +540,7 @@ int main(void)
 		cmocka_unit_test(test_copy_another_lock_ends_the_one_before),
 		cmocka_unit_test(test_copy_tells_what_remains),
 		cmocka_unit_test(test_copy_hears_of_what_is_healed),
+		cmocka_unit_test(test_copy_hears_of_an_end_that_is_taken_over),
 		cmocka_unit_test(test_copy_knows_its_age),
 		cmocka_unit_test(test_copy_counts_the_way),
 		cmocka_unit_test(test_copy_long_interval),

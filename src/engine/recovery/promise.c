@@ -202,7 +202,7 @@ static void note_holder(struct engine *e, struct probe *p, uint16_t by)
 
 /* A master that has missed a write, or promised a ballot that came to nothing, refuses the holder's
  * renewals. Its copy must not run out meanwhile. */
-static void keep_up(const struct engine *e, struct lease *l, const struct msg *m)
+static void keep_up(struct engine *e, struct lease *l, const struct msg *m)
 {
 	struct sync_entry theirs = {.vb = m->b,
 		.remaining_ns = m->remaining_ns,

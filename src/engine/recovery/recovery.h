@@ -101,7 +101,7 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s);
 /* End the repair of this entry. Returns the entry if the key is still in doubt, else 0. */
 uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref);
 /* Another master holds the same instance as @l: take over its end, if that is later. */
-void repair_end(const struct engine *e, struct lease *l, const struct sync_entry *s);
+void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s);
 void repair_answer(struct engine *e, unsigned from_index, const struct msg *m);
 void repairs_tick(struct engine *e);
 

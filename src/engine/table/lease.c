@@ -74,6 +74,13 @@ static void log_visible_change(struct engine *e, const struct lease *l)
 		log_append(e, hash_bytes(lease_key(l)), l);
 }
 
+void lease_take_end(struct engine *e, struct lease *l, uint64_t end_ns)
+{
+	l->end_ns = end_ns;
+	if (lease_is_visible(l))
+		log_visible_change(e, l);
+}
+
 void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear)
 {
 	bool visible = lease_is_visible(l);

@@ -30,6 +30,8 @@ void lease_verify(struct engine *e, uint32_t ref);
 /* Store another value. Returns the entry's reference, which may be new; 0: no room, and nothing has
  * changed. */
 uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct bytes value);
+/* The lease gets a later end that another master has reported; replicas hear of it. */
+void lease_take_end(struct engine *e, struct lease *l, uint64_t end_ns);
 struct version lease_vb(const struct engine *e, const struct lease *l);
 struct version lease_pb(const struct engine *e, const struct lease *l);
 

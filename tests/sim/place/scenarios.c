@@ -262,6 +262,13 @@ const struct scenario scenarios[] = {
 		.nodes = 4, .membership = true,
 		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .replicas = N(4)}, {60, A, LOCK, 1, 200},
 			{90, A, EXTEND, 2, 200}, {120, A, RELEASE, 3}, {0}}},
+	{"replica-behind",
+		"a replica follows a master that misses an extension, and has the end from the "
+		"others",
+		.ms = 600, .nodes = 4, .membership = true, .max_lease_ms = 1500, .faults_ms = 100,
+		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .replicas = N(4)}, {60, A, LOCK, 2, 400},
+			{80, OPERATOR, SEVER, 2, 170, .leaves = N(1)}, {90, A, EXTEND, 2, 1500},
+			{0}}},
 	{"late-replica", "a node becomes a replica while a lock is held that nobody releases",
 		.ms = 400, .nodes = 4, .membership = true,
 		.acts = ACTS{{0, A, LOCK, 1, 250}, {120, OPERATOR, SETNODES, 1, .replicas = N(4)},
