@@ -247,13 +247,24 @@ static bool all_masters_hold(const struct spaced *s)
 	return true;
 }
 
-/* A master misses a lock while it raises its ceiling, or if it has sealed that ballot. And the
- * first release does not linger until that is repaired (protocol.md 4). */
-static void lock_at_all_masters(struct spaced *s)
+/* What heartbeats do between real nodes. Without them a ballot may be one that a master has sealed.
+ */
+static void tell_ballots(const struct spaced *s)
+{
+	const struct node *to = &s->w->node[s->node];
+	for (unsigned id = 1; id <= s->w->nodes; id++) {
+		const struct node *from = &s->w->node[id];
+		to->release->engine.hlc_merge(to->engine, from->release->engine.hlc(from->engine));
+	}
+}
+
+/* A master misses a lock while it raises its ceiling. And the first release does not linger until
+ * that is repaired (protocol.md 4). */
+static void lock_at_all_masters(const struct spaced *s)
 {
 	struct world *w = s->w;
 	for (unsigned tries = 0; tries < TRIES && !w->over; tries++) {
-		s->node = w->master[tries % w->n];
+		tell_ballots(s);
 		must_lock(s, s->holder, "before the upgrade");
 		run_for(w, 2 * (w->swarm.delay_ns + w->swarm.jitter_ns));
 		if (w->over || all_masters_hold(s))

@@ -18,6 +18,8 @@ struct engine_calls {
 	void (*step)(struct engine *e, const struct engine_time *now, const struct event *ev,
 		struct effects *fx);
 	uint64_t (*wait_ns)(const struct engine *e, const struct engine_time *now);
+	uint64_t (*hlc)(const struct engine *e);
+	void (*hlc_merge)(struct engine *e, uint64_t n);
 	bool (*holds_nothing)(const struct engine *e, uint64_t *ret_top_n);
 	void (*stats)(const struct engine *e, struct engine_stats *ret);
 	void (*validate)(const struct engine *e);
@@ -78,8 +80,9 @@ struct release_code {
 /* Every release has these functions, under these names. */
 #define RELEASE_CALLS                                                                              \
 	.engine.memory_bytes = engine_memory_bytes, .engine.init = engine_init,                    \
-	.engine.step = engine_step, .engine.wait_ns = engine_wait_ns,                              \
-	.engine.holds_nothing = engine_holds_nothing, .engine.validate = engine_validate,          \
+	.engine.step = engine_step, .engine.wait_ns = engine_wait_ns, .engine.hlc = engine_hlc,    \
+	.engine.hlc_merge = engine_hlc_merge, .engine.holds_nothing = engine_holds_nothing,        \
+	.engine.validate = engine_validate,                                                        \
 	.restart = {restart_init, restart_next, restart_distrust, restart_changed,                 \
 		restart_due_ns},                                                                   \
 	.members = {members_bytes, members_init, members_link, members_learn, members_receive,     \
