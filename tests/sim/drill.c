@@ -255,8 +255,9 @@ static void routes(struct world *w)
 	s->route_ns = (8 * MS * attempt_ms) >> below(w, 7);
 	s->think_ns = MS * attempt_ms >> (2 + below(w, 6));
 	s->releases = chance(w, 700000);
+	s->void_ppm = some(w, 1000000);
 	s->rest_ppm = some(w, 300000);
-	s->even_ttl = chance(w, 700000);
+	s->even_ttl = chance(w, 500000);
 	s->writers = chance(w, 700000) ? 0 : s->writers;
 	s->narrow_ppm = 0;
 	s->mistake_ppm = some(w, 400000);
