@@ -23,10 +23,6 @@ struct version {
 	uint64_t seq;
 };
 
-/* As seq of a RELEASE's guard: the ballot fits only a copy whose value was never written over.
- * Older nodes find that it fits none. */
-#define GUARD_FIRST_VALUE UINT64_MAX
-
 static inline bool ballot_eq(struct ballot a, struct ballot b)
 {
 	return a.n == b.n && a.cid == b.cid;

@@ -54,13 +54,11 @@ enum mutant {
 	MUTANT_RELEASE_DIRECT,    /* it goes by no other master where a link has failed */
 	MUTANT_RELEASE_ONE_EPOCH, /* a new configuration ends its repetition */
 	MUTANT_RELEASE_OF_LATER,  /* a master keeps its copy of the lock before */
-	MUTANT_RELEASE_OF_MOST,   /* a lock that no majority holds any more cannot be released */
-	MUTANT_RELEASE_WRITTEN,  /* ... or its release also removes copies that were written over */
-	MUTANT_RELEASE_OUTDATED, /* a copy whose release was missed is taken for the lock */
-	MUTANT_BREAK_ANY,        /* by token alone, whatever the token is */
-	MUTANT_GRANT_RELEASED,   /* one that was not taken is released, whoever has adopted it */
-	MUTANT_UPDATE_MINORITY,  /* one acknowledgement is a write */
-	MUTANT_UPDATE_UNPREPARED,  /* nobody is asked before a write */
+	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
+	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
+	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */
+	MUTANT_UPDATE_MINORITY,   /* one acknowledgement is a write */
+	MUTANT_UPDATE_UNPREPARED, /* nobody is asked before a write */
 	MUTANT_UPDATE_FIRST_REPLY, /* not the highest version, but the first */
 	MUTANT_UPDATE_LATE,        /* an extension is looked for when the write arrives */
 	MUTANT_UPDATE_SHORT,       /* its writers keep the lease for less than was promised */

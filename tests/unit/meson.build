@@ -80,7 +80,7 @@ unit_tests = [
     ['compare_repairs', files('test_compare_repairs.c'), [fixture, engine_dep]],
     ['waiter_far', files('test_waiter_far.c'), [fixture, engine_dep]],
     ['waiter_losses', files('test_waiter_losses.c'), [fixture, engine_dep]],
-    ['release_of_few', files('test_release_of_few.c'), [fixture, engine_dep]],
+    ['release_void_value', files('test_release_void_value.c'), [fixture, engine_dep]],
     ['waiter_leftovers', files('test_waiter_leftovers.c'), [fixture, engine_dep]],
     ['waiter_refused', files('test_waiter_refused.c'), [fixture, engine_dep]],
     ['release_detour', files('test_release_detour.c'), [fixture, engine_dep]],

@@ -51,8 +51,6 @@ bool release_is_repeated(struct engine *e, struct op *op);
  * value which was compared. */
 void release_send(
 	struct engine *e, struct op *op, struct ballot uid, struct version guard, uint64_t base_op);
-/* No majority has promised in the PREPARE of this release. False: it cannot go on without one. */
-bool release_of_few(struct engine *e, struct op *op);
 void release_answered(struct engine *e, struct op *op);
 void release_voided(struct engine *e, struct op *op);
 void release_timer(struct engine *e, struct op *op);

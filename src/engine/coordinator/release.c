@@ -101,48 +101,6 @@ void release_send(
 	round_self(e, op, &m, next_repeat_ns(e));
 }
 
-/* The answer with the latest instance that the client may mean. NULL: there is none, or a master
- * has taken a write to it, which may not count. */
-static const struct answer *first_value_of(const struct engine *e, const struct op *op)
-{
-	const struct answer *latest = NULL;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
-		const struct answer *a = &op->answers[i];
-		if (op->verdicts[i] == VERDICT_PROMISE &&
-			release_is_of(e, op, a->uid.n, answer_value(e, a)) &&
-			(latest == NULL || a->uid.n > latest->uid.n))
-			latest = a;
-	}
-	for (unsigned i = 0; i < e->cfg.n_masters && latest != NULL; i++) {
-		const struct answer *a = &op->answers[i];
-		if (op->verdicts[i] == VERDICT_PROMISE && ballot_eq(a->uid, latest->uid) &&
-			version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) != 0)
-			return NULL;
-	}
-	return latest;
-}
-
-/* A lock was on a bare majority, and one of these masters is away or in doubt. Nobody can extend
- * it, and the key would be shut until its end. */
-bool release_of_few(struct engine *e, struct op *op)
-{
-	if (op->state != OPS_PREPARE || op->goal != GOAL_RELEASE || !round_in_window(e, op))
-		return false;
-	if (round_is_early(e, op))
-		return false; /* a master that is about to vote may have the lock */
-
-	const struct answer *lock = first_value_of(e, op);
-	if (lock == NULL || (op->was_live && !ballot_eq(lock->uid, op->uid)))
-		return false;
-	unsigned told = round_count(e, op, VERDICT_PROMISE) + round_count(e, op, VERDICT_ABSENT);
-	unsigned without = told - round_count_uid(e, op, VERDICT_PROMISE, lock->uid);
-	unsigned taken = round_count(e, op, VERDICT_BUSY) + round_count(e, op, VERDICT_HIGHER);
-	if (told < e->masters.majority || without >= e->masters.blocking || taken != 0)
-		return false;
-	release_send(e, op, lock->uid, (struct version){op->b.n, op->b.cid, GUARD_FIRST_VALUE}, 0);
-	return true;
-}
-
 /* The guard of a master that is promised to a rival stands against the RELEASE, but with a majority
  * sealed nothing can be done with its copy any more. Where other nodes are asked for the same
  * release, those that are silent may be promised as well. The masters of @mask are told, too. */
@@ -267,8 +225,6 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	/* It was there when its value was compared. */
 	bool done = op->was_live || op->idempotent || op->kind == OP_LAG;
 	enum outcome outcome = done ? OUT_OK : OUT_NOTFOUND;
-	if (op->b.seq == GUARD_FIRST_VALUE)
-		outcome = OUT_UNKNOWN; /* these copies may be the remains of a lock that was over */
 	e->stats.released += outcome == OUT_OK && op->kind != OP_LAG;
 	struct result *r = op_reply(e, op, outcome);
 	r->token = op->uid.n;
@@ -279,7 +235,7 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	if (full || count_bits(op->asked) != e->cfg.n_masters)
 		detour_at_once(e, op, unlinked_masters(e) | (full ? e->masters.links_up : 0));
 	uint16_t left = acks == e->cfg.n_masters ? 0 : unacknowledged(e, op, to_be_told(e, op));
-	if (left == 0 || !done || e->ops.n_released == REPEATED_MAX) {
+	if (left == 0 || outcome != OUT_OK || e->ops.n_released == REPEATED_MAX) {
 		op_free(e, op);
 		return;
 	}

@@ -314,7 +314,7 @@ static void round_lost(struct engine *e, struct op *op)
 			count_bits(op->answered) == e->cfg.n_masters);
 	if (round_count(e, op, VERDICT_ABSENT) >= e->masters.majority) /* as in extend.c */
 		absent(e, op);
-	else if (finish_release(e, op) || release_of_few(e, op))
+	else if (finish_release(e, op))
 		return;
 	else if (round_count(e, op, VERDICT_LIMIT) >= e->masters.blocking)
 		goal_failed(e, op, OUT_LIMIT);
@@ -341,8 +341,6 @@ void prepare_answered(struct engine *e, struct op *op)
 			prepared(e, op, uid);
 		else
 			round_wait(e, op);
-	} else if (op->goal == GOAL_RELEASE && !round_is_awaited(e, op)) {
-		(void)release_of_few(e, op); /* the others are silent */
 	}
 }
 

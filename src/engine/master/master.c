@@ -156,15 +156,6 @@ __attribute__((cold)) static void answer_alike(
 		reply->flags |= MSG_WAS_LIVE;
 }
 
-static bool guard_fits(const struct engine *e, const struct lease *l, struct version guard)
-{
-	struct version pb = lease_pb(e, l);
-	if (guard.n == 0 || version_cmp(pb, guard) == 0)
-		return true;
-	pb.seq = GUARD_FIRST_VALUE;
-	return version_cmp(pb, guard) == 0 && lease_has_first_value(e, l);
-}
-
 static bool on_release(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -172,7 +163,7 @@ static bool on_release(
 	reply->verdict = VERDICT_ACK;
 	if (ref != 0 && ballot_eq(lease_uid(lease_at(e, ref)), m->uid)) {
 		const struct lease *l = lease_at(e, ref);
-		if (!guard_fits(e, l, m->b)) {
+		if (m->b.n != 0 && version_cmp(lease_pb(e, l), m->b) != 0) {
 			reply->verdict = VERDICT_PROMISED;
 			lease_verify(e, ref);
 			return true;
