@@ -15,6 +15,9 @@ broken_args = ['-include', meson.current_source_dir() / 'mutant.h', '-DLOCKER_MU
 first_folder = meson.current_build_dir() / 'first'
 unpacked = run_command(find_program('python3'), files('releases/unpack.py'), meson.project_source_root(), first_folder, check: false)
 has_first = unpacked.returncode() == 0
+if not has_first
+    message('No simulation of mixed clusters: ' + unpacked.stderr().strip())
+endif
 first_sources = has_first ? [unpacked.stdout().strip().split('\n'), 'releases/first.c'] : ['releases/no_first.c']
 first_args = has_first ? ['-w', '-iquote', first_folder, '-include', first_folder / 'names.h'] : []
 first_options = ['b_sanitize=none', 'b_lto=false', 'b_pgo=off', 'optimization=1']
