@@ -56,11 +56,40 @@ static void fifth_of_five(void **state)
 	fixture_free(f);
 }
 
+/* Of the two masters before it one is a blocking set. But a release by the three leaves one copy.
+ */
+static void late_report_brings_no_released_lock_back(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(3, 2, fixture_short_attempts);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_change_masters(f, &m, 3, 0);
+	fixture_run_ms(f, 2000);
+	uint64_t lock = fixture_lock(f, 2, "k", "v", 50000);
+	assert_int_equal(fixture_outcome(f, lock), OUT_OK);
+	fixture_cut(f, 1, 2, true);
+	fixture_cut(f, 1, 3, true);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "v")), OUT_OK);
+	fixture_crash(f, 2);
+	fixture_crash(f, 3); /* a stop in good order: it holds nothing */
+	fixture_restart(f, 3);
+	fixture_activate(f, 3, fixture_reply(f, lock)->token + 1);
+	fixture_run_ms(f, 1000);
+	fixture_cut(f, 1, 3, false);
+	fixture_run_ms(f, 2000);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, fixture_stats(f, 3).slots);
+	uint64_t read = fixture_read(f, 3, "k", true);
+	fixture_run_ms(f, 1000);
+	assert_int_not_equal(fixture_outcome(f, read), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(third_of_three),
 		cmocka_unit_test(fifth_of_five),
+		cmocka_unit_test(late_report_brings_no_released_lock_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,13 +103,13 @@ static bool is_free(const struct count *c)
 	return c->told >= most + c->need;
 }
 
-/* Just before it stopped in good order this master may have acknowledged a RELEASE of what others
- * still hold, and that counts for a while. */
+/* Before its start this master may have acknowledged a RELEASE of what others still hold. That
+ * counts for a while, and may leave as many copies as were a blocking set before the last change.
+ */
 static bool may_be_released(const struct engine *e, const struct lease *l)
 {
 	return (l->flags & LEASE_REPORTED) && e->recovery.gave_up &&
-	       l->token <= e->recovery.gave_up_n &&
-	       e->now.slow_ns < e->recovery.gave_up_ns + e->wait_ns;
+	       l->token <= e->recovery.gave_up_n;
 }
 
 static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint32_t ref)

@@ -476,7 +476,6 @@ void recovery_give_up(struct engine *e, uint64_t floor_n)
 	e->recovery.restarted = false;
 	e->recovery.gave_up = true;
 	e->recovery.gave_up_n = floor_n;
-	e->recovery.gave_up_ns = e->now.slow_ns;
 	e->masters.changed_ns = e->now.slow_ns;
 	for (unsigned i = 0; i < SLOT_JOBS; i++) {
 		struct slot_job *j = &e->recovery.jobs[i];

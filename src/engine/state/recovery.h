@@ -122,11 +122,11 @@ struct recovery {
 	bool restored; /* they have what this master held when it stopped, in sync with the others
 			*/
 	bool gave_up;  /* all that was granted before the start has ended: gave_up_n is the floor */
-	uint64_t gave_up_n, gave_up_ns; /* slow clock: when that was */
-	bool report_waited_for;         /* learn_first was asked for by another master */
-	bool added;          /* as a master, since this node started, and it has not voted yet */
-	bool forgetting;     /* RETIRED slots are to be emptied */
-	bool compare_wanted; /* this master may have missed something */
+	uint64_t gave_up_n;
+	bool report_waited_for; /* learn_first was asked for by another master */
+	bool added;             /* as a master, since this node started, and it has not voted yet */
+	bool forgetting;        /* RETIRED slots are to be emptied */
+	bool compare_wanted;    /* this master may have missed something */
 	bool comparing;
 	uint64_t mending_until_ns; /* slow clock: so long at most, the next change of the masters
 				    * waits for the comparison after the last one */
