@@ -45,6 +45,7 @@ unit_tests = [
     ['engine_peek', files('test_engine_peek.c'), [fixture, engine_dep, threads]],
     ['engine_promises', files('test_engine_promises.c'), [fixture, engine_dep]],
     ['recovery_alone', files('test_recovery_alone.c'), [fixture, engine_dep]],
+    ['recovery_equal_hashes', files('test_recovery_equal_hashes.c'), [fixture, engine_dep]],
     ['recovery_half_promised', files('test_recovery_half_promised.c'), [fixture, engine_dep]],
     ['recovery_joined_restart', files('test_recovery_joined_restart.c'), [fixture, engine_dep]],
     ['recovery_late_slots', files('test_recovery_late_slots.c'), [fixture, engine_dep]],

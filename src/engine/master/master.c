@@ -61,7 +61,7 @@ static bool on_blocked(
 		lease_raise_maxn(e, ref, sealed_n);
 		/* A shadow does not know which version a guarded release is of. */
 		bool blind = (l->flags & LEASE_IN_DOUBT) && m->b.n != 0;
-		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->uid))
+		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->key, m->uid))
 			(void)repair_stop(e, hash, ref);
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
@@ -178,7 +178,7 @@ static bool on_release(
 	else if (ref != 0 && lease_is_visible(lease_at(e, ref)))
 		promise_verify_now(e, ref); /* an earlier lock is over, and wakes no waiter */
 	if (e->repairs.used != 0)
-		repair_released(e, hash, m->uid);
+		repair_released(e, hash, m->key, m->uid);
 	if (m->op_id != 0)
 		releases_note(&e->table.releases, m->op_id, m->uid.n);
 	/* Where a rival's promise took the place of the lock, nothing ends here. */
@@ -208,7 +208,7 @@ static bool on_abort(
 	}
 	seal(e, hash, ref, m->uid.n);
 	if (ref == 0)
-		repair_rival_gone(e, hash);
+		repair_rival_gone(e, hash, m->key);
 	return ballot_cover(e, m->uid.n);
 }
 
@@ -487,7 +487,7 @@ bool master_handle(struct engine *e, uint64_t hash, const struct msg *m, struct 
 static bool is_earlier(const struct engine *e, uint64_t hash, const struct lease *l, uint64_t n)
 {
 	if ((l->flags & LEASE_NOT_LIVE) == LEASE_IN_REPAIR)
-		return repair_is_before(e, hash, n);
+		return repair_is_before(e, hash, lease_key(l), n);
 	return lease_is_live(l) ? l->token < n : (l->flags & LEASE_IN_DOUBT) && l->maxn < n;
 }
 

@@ -255,15 +255,21 @@ static void end_if_over(struct engine *e, struct gathered g)
 	lease_end(e, g.hash, g.ref);
 }
 
-/* One segment of the slot. False: there is more to do in it. */
+/* One segment of the slot. False: there is more to do in it. No key is settled twice: the first
+ * time forgets its reports. */
 static bool work_off(struct engine *e, struct slot_job *j)
 {
 	struct gathered v[MAP_SEGMENT_SLOTS];
 	unsigned n;
 	uint64_t next = slot_gather(e, j->slot, j->cursor, v, &n);
 	for (unsigned i = 0; i < n; i++) {
+		struct bytes key = lease_key(lease_at(e, v[i].ref));
+		if (v[i].hash == j->cursor && key_cmp(key, bytes_of(j->key, j->key_bytes)) < 0)
+			continue;
 		if (!effects_room(e)) {
 			j->cursor = v[i].hash;
+			j->key_bytes = (uint16_t)key.len;
+			memcpy(j->key, key.p, key.len);
 			return false;
 		}
 		if (j->state == JOB_CLEARING)
@@ -278,6 +284,7 @@ static bool work_off(struct engine *e, struct slot_job *j)
 			learn_settle(e, j, v[i].hash, v[i].ref);
 	}
 	j->cursor = next;
+	j->key_bytes = 0;
 	return next == 0;
 }
 

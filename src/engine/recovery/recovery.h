@@ -88,14 +88,14 @@ bool repairs_have_room(const struct engine *e);
 void repair_later(struct engine *e, uint64_t hash, struct bytes key);
 /* The same when only a client says so. Clients get a part of the room, for they may be wrong. */
 void repair_hinted(struct engine *e, uint64_t hash, struct bytes key);
-/* Would the repair of the key with this hash, which does not vote, bring that instance back? */
-bool repair_is_of(const struct engine *e, uint64_t hash, struct ballot uid);
+/* Would the repair of this key, which does not vote, bring that instance back? */
+bool repair_is_of(const struct engine *e, uint64_t hash, struct bytes key, struct ballot uid);
 /* The same for an instance before @n. */
-bool repair_is_before(const struct engine *e, uint64_t hash, uint64_t n);
-/* An attempt to lock a key of this hash has been given up: it may have kept a repair waiting. */
-void repair_rival_gone(struct engine *e, uint64_t hash);
+bool repair_is_before(const struct engine *e, uint64_t hash, struct bytes key, uint64_t n);
+/* An attempt to lock this key has been given up: it may have kept a repair waiting. */
+void repair_rival_gone(struct engine *e, uint64_t hash, struct bytes key);
 /* This instance is released: no repair stops the vote for it, or for an earlier one. */
-void repair_released(struct engine *e, uint64_t hash, struct ballot uid);
+void repair_released(struct engine *e, uint64_t hash, struct bytes key, struct ballot uid);
 /* Another master has reported a lock that this one lacks. */
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s);
 /* End the repair of this entry. Returns the entry if the key is still in doubt, else 0. */

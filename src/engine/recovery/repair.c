@@ -80,16 +80,23 @@ static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes k
 	return h;
 }
 
-/* One at a time for a hash: keys that share one wait for each other. */
-static struct repair *repair_of(const struct engine *e, uint64_t hash)
+static struct map_slot *find(const struct engine *e, uint64_t hash, struct bytes key)
 {
-	const struct map_slot *s = map_find(&e->repairs.map, hash);
+	struct map_slot *s = map_find(&e->repairs.map, hash);
+	while (s != NULL && !bytes_eq(repair_key(e, repair_at(e, (uint32_t)s->value)), key))
+		s = map_next(&e->repairs.map, hash, s);
+	return s;
+}
+
+static struct repair *repair_of(const struct engine *e, uint64_t hash, struct bytes key)
+{
+	const struct map_slot *s = find(e, hash, key);
 	return s == NULL ? NULL : repair_at(e, (uint32_t)s->value);
 }
 
 static void repair_free(struct engine *e, struct repair *h)
 {
-	map_erase(&e->repairs.map, h->hash, map_find(&e->repairs.map, h->hash));
+	map_erase(&e->repairs.map, h->hash, find(e, h->hash, repair_key(e, h)));
 	wheel_remove(&e->repairs.wheel, ref_of(e, h));
 	block_dispose(e, h->block, h->key_bytes);
 	h->state = REPAIR_FREE;
@@ -132,8 +139,8 @@ static void give_up(struct engine *e, struct repair *h)
 uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref)
 {
 	struct bytes key = lease_key(lease_at(e, ref));
-	struct repair *h = repair_of(e, hash);
-	CHECK(h != NULL && bytes_eq(repair_key(e, h), key));
+	struct repair *h = repair_of(e, hash, key);
+	CHECK(h != NULL);
 	give_up(e, h);
 	return lease_find(e, hash, key);
 }
@@ -150,7 +157,7 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 {
 	if (e->cfg.n_masters == 1 || master_lingers(e))
 		return;
-	struct repair *h = repair_of(e, hash);
+	struct repair *h = repair_of(e, hash, key);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
 	if (h != NULL)
 		h->again |= h->state != REPAIR_LATER || h->uid.n != 0;
@@ -167,9 +174,9 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 	again_at(e, h, due_ns);
 }
 
-void repair_released(struct engine *e, uint64_t hash, struct ballot uid)
+void repair_released(struct engine *e, uint64_t hash, struct bytes key, struct ballot uid)
 {
-	struct repair *h = repair_of(e, hash);
+	struct repair *h = repair_of(e, hash, key);
 	if (h != NULL && uid.n > h->released_n)
 		h->released_n = uid.n;
 }
@@ -225,23 +232,23 @@ static void stop_voting(struct engine *e, struct repair *h)
 }
 
 /* Rivals that ask for the key give their attempts up all the time. */
-bool repair_is_of(const struct engine *e, uint64_t hash, struct ballot uid)
+bool repair_is_of(const struct engine *e, uint64_t hash, struct bytes key, struct ballot uid)
 {
-	const struct repair *h = repair_of(e, hash);
+	const struct repair *h = repair_of(e, hash, key);
 	CHECK(h != NULL);
 	return ballot_eq(h->uid, uid);
 }
 
-bool repair_is_before(const struct engine *e, uint64_t hash, uint64_t n)
+bool repair_is_before(const struct engine *e, uint64_t hash, struct bytes key, uint64_t n)
 {
-	const struct repair *h = repair_of(e, hash);
+	const struct repair *h = repair_of(e, hash, key);
 	CHECK(h != NULL);
 	return h->uid.n < n;
 }
 
-void repair_rival_gone(struct engine *e, uint64_t hash)
+void repair_rival_gone(struct engine *e, uint64_t hash, struct bytes key)
 {
-	struct repair *h = e->repairs.used == 0 ? NULL : repair_of(e, hash);
+	struct repair *h = e->repairs.used == 0 ? NULL : repair_of(e, hash, key);
 	if (h != NULL && h->state == REPAIR_LATER && h->rival)
 		stop_voting(e, h);
 }
@@ -262,7 +269,7 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	uint32_t ref = lease_find(e, hash, s->key);
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
 		return;
-	struct repair *h = repair_of(e, hash);
+	struct repair *h = repair_of(e, hash, s->key);
 	if (h != NULL && h->state != REPAIR_WAIT && h->state != REPAIR_ASK)
 		h->again = true; /* it may be of a later lock than this report */
 	if (h == NULL && all_in_use(e)) {
@@ -271,7 +278,7 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	}
 	if (h == NULL)
 		h = repair_new(e, hash, s->key);
-	if (h == NULL || !bytes_eq(repair_key(e, h), s->key))
+	if (h == NULL)
 		return;
 	e->repairs.of_pass += !h->of_pass;
 	h->of_pass = true;

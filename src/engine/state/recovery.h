@@ -64,7 +64,9 @@ struct slot_job {
 	uint64_t cover_n;                 /* highest n of any entry reported */
 	uint64_t cursor;                  /* CLEARING, SETTLING: hash to go on from */
 	uint64_t begun_ns, rest_until_ns; /* slow clock */
-	uint64_t news_ns; /* slow clock: the last report was complete, or the questions began */
+	uint64_t news_ns;   /* slow clock: the last report was complete, or the questions began */
+	uint16_t key_bytes; /* not 0: of the keys with the hash of the cursor, ... */
+	uint8_t key[KEY_MAX_BYTES]; /* ... those before this one are done */
 	struct pull pulls[PEERS_MAX];
 };
 
@@ -142,7 +144,7 @@ struct recovery {
 
 struct repairs {
 	uint8_t *pool;
-	struct map map;     /* one a hash */
+	struct map map;
 	struct wheel wheel; /* slow clock */
 	uint32_t free, touched, used;
 	uint32_t of_pass; /* begun by the comparison that runs */

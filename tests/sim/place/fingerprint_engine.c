@@ -86,7 +86,7 @@ static void print_job(struct print *p, const struct engine *e, const struct slot
 	print_word(p, j->state);
 	if (j->state == JOB_NONE)
 		return;
-	PRINT_FIELDS(p, j, kind, news_ns);
+	PRINT_FIELDS(p, j, kind, key);
 	for (unsigned i = 0; i <= e->cfg.n_masters; i++) {
 		print_word(p, print_question(e, j->pulls[i].req));
 		PRINT_FIELDS(p, &j->pulls[i], asked_ns, key);
