@@ -35,8 +35,30 @@ static void missed(void **state)
 	fixture_free(f);
 }
 
+/* Master 1 has missed a release. Master 2 has restarted and doubts that lock, and says so when the
+ * first one compares. */
+static void doubt_of_another_master_confirms_no_copy(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(4, fixture_one_slot);
+	fixture_lock_ok(f, 3, "a", "x", 60000);
+	fixture_lose(f, 0, 1, MSG_RELEASE);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 3, "a", "x")), OUT_OK);
+	fixture_run_ms(f, 5000);
+	fixture_lose(f, 2, 4, MSG_SYNC);
+	fixture_lose(f, 2, 0, MSG_READ);
+	fixture_resync(f, 2);
+	fixture_run_ms(f, 20);
+	assert_int_equal(fixture_stats(f, 2).shadows, 1);
+	fixture_missed(f, 1);
+	fixture_run_ms(f, 500);
+	assert_int_equal(fixture_stats(f, 1).leases, 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(missed)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(missed),
+		cmocka_unit_test(doubt_of_another_master_confirms_no_copy)};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,7 +45,7 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		repair_found(e, hash, s);
 		return;
 	}
-	l->reports++;
+	l->reports += !(s->flags & SYNC_SHADOW); /* a doubt may rest on this very copy */
 	repair_end(e, l, s);
 }
 
