@@ -43,6 +43,26 @@ static void test_late_release_does_not_end_a_lock_that_was_taken_up_again(void *
 	}
 }
 
+/* The danger: the masters are promised to the dead node, the first PREPARE fails, and the LOCK says
+ * OK without a ballot of its own. */
+static void test_lock_is_taken_up_under_a_new_ballot_at_the_second_try(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 2, "a", "x", 30000);
+	fixture_delay(f, 1, 0, MSG_RELEASE);
+	(void)fixture_release(f, 1, "a", "x");
+	fixture_pause(f, 1, true);
+	uint64_t tag = take_up(f, 2);
+	fixture_run_ms(f, 300);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_let_go(f);
+	tag = fixture_lock(f, 3, "a", "y", 30000);
+	fixture_run_ms(f, 2100);
+	assert_int_not_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
 /* The danger: a master keeps its copy, another one restarts and learns of it, and the two refuse
  * the free key for a minute. */
 static void test_release_is_repeated_to_a_master_that_missed_it(void **state)
@@ -192,6 +212,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_late_release_does_not_end_a_lock_that_was_taken_up_again),
+		cmocka_unit_test(test_lock_is_taken_up_under_a_new_ballot_at_the_second_try),
 		cmocka_unit_test(test_release_is_repeated_to_a_master_that_missed_it),
 		cmocka_unit_test(test_release_is_not_repeated_for_ever),
 		cmocka_unit_test(test_release_reaches_a_master_whose_link_was_down),

@@ -132,7 +132,6 @@ void extend_answered(struct engine *e, struct op *op)
 			/* A RELEASE carries the ballot that it compared the value under. A client
 			 * that had no answer to one may take its lock up again before the messages
 			 * have landed, so the value gets a ballot of its own. */
-			op->renews = false;
 			op_prepare(e, op, GOAL_EXTEND);
 		} else if (op->exact && shorten_count(e, op) < e->masters.majority)
 			shorten_start(e, op);
