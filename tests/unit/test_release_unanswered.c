@@ -63,6 +63,47 @@ static void test_lock_is_taken_up_under_a_new_ballot_at_the_second_try(void **st
 	fixture_free(f);
 }
 
+static bool note_for_third(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	struct msg *noted = f->lose_arg;
+	if (from != 1 || to != 3 || (m->type != MSG_ACCEPT && m->type != MSG_RELEASE))
+		return false;
+	noted += m->type == MSG_RELEASE;
+	*noted = *m;
+	noted->key = bytes_str("a");
+	noted->value = bytes_str(m->type == MSG_ACCEPT ? "w" : "");
+	return m->type == MSG_ACCEPT;
+}
+
+/* The danger: master 3 refuses the RELEASE, for it lacks a write. The client hears UNKNOWN and
+ * extends. Then the write arrives, and a double of the RELEASE. */
+static void test_double_of_a_refused_release_does_not_land_after_unknown(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	struct msg noted[2] = {0};
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	f->lose = note_for_third;
+	f->lose_arg = noted;
+	assert_true(fixture_is_ok(f, fixture_update(f, 1, "a", "x", "w")));
+	fixture_link(f, 1, 2, false);
+	uint64_t tag = fixture_release(f, 1, "a", "w");
+	fixture_link(f, 1, 3, false);
+	unsigned ms = 0;
+	for (; fixture_result(f, tag) == NULL; ms++)
+		fixture_run_ms(f, 1);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+	f->lose = NULL;
+	fixture_link(f, 1, 2, true);
+	fixture_link(f, 1, 3, true);
+	fixture_msg(f, 1, 3, noted[0]);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 2, "a", "w", 30000)), OUT_OK);
+	if (ms < f->node[1].cfg.attempt_ms)
+		fixture_msg(f, 1, 3, noted[1]);
+	assert_int_not_equal(fixture_lock_at_last(f, 3, "a", "y", 30000), OUT_OK);
+	fixture_free(f);
+}
+
 /* The danger: a master keeps its copy, another one restarts and learns of it, and the two refuse
  * the free key for a minute. */
 static void test_release_is_repeated_to_a_master_that_missed_it(void **state)
@@ -213,6 +254,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_late_release_does_not_end_a_lock_that_was_taken_up_again),
 		cmocka_unit_test(test_lock_is_taken_up_under_a_new_ballot_at_the_second_try),
+		cmocka_unit_test(test_double_of_a_refused_release_does_not_land_after_unknown),
 		cmocka_unit_test(test_release_is_repeated_to_a_master_that_missed_it),
 		cmocka_unit_test(test_release_is_not_repeated_for_ever),
 		cmocka_unit_test(test_release_reaches_a_master_whose_link_was_down),

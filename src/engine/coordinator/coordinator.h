@@ -51,6 +51,8 @@ bool release_is_repeated(struct engine *e, struct op *op);
  * value which was compared. */
 void release_send(
 	struct engine *e, struct op *op, struct ballot uid, struct version guard, uint64_t base_op);
+/* End with @outcome; if a RELEASE was sent, with UNKNOWN when that cannot land any more. */
+void release_fail(struct engine *e, struct op *op, enum outcome outcome);
 void release_answered(struct engine *e, struct op *op);
 void release_voided(struct engine *e, struct op *op);
 void release_timer(struct engine *e, struct op *op);

@@ -69,6 +69,17 @@ void release_start(struct engine *e, struct op *op)
 		op_prepare(e, op, GOAL_RELEASE);
 }
 
+static void unknown(struct engine *e, struct op *op)
+{
+	op_finish(e, op, op->kind == OP_LAG ? OUT_NOQUORUM : OUT_UNKNOWN);
+}
+
+/* Once more before the operation ends, with the time that its messages may take to land. */
+static bool may_send_again(const struct engine *e, const struct op *op)
+{
+	return e->now.fast_ns + e->landed_ns + e->landed_ns / 4 <= op->deadline_ns;
+}
+
 static uint64_t next_repeat_ns(const struct engine *e)
 {
 	uint64_t again_ns = round_again_ns(e);
@@ -81,14 +92,12 @@ void release_send(
 	/* Once UNKNOWN is said, the holder may take its lock up again by value (EXTEND,
 	 * IDEMPOTENT), so nothing of this may land later: a message lives for T_msg = T_att, and
 	 * the answer waits for that. */
-	if (e->now.fast_ns + e->landed_ns + e->landed_ns / 4 > op->deadline_ns) {
-		if (op->kind == OP_LAG)
-			op_finish(e, op, OUT_NOQUORUM);
-		else
-			op_finish(e, op, op->was_live ? OUT_UNKNOWN : OUT_BUSY);
+	if (!may_send_again(e, op)) {
+		release_fail(e, op, op->kind == OP_LAG ? OUT_NOQUORUM : OUT_BUSY);
 		return;
 	}
 	op->state = OPS_RELEASE;
+	op->may_land = true;
 	ballot_merge(e, uid.n + 1); /* the masters seal that */
 	op->uid = uid;
 	op->b = guard;
@@ -245,22 +254,22 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	e->ops.n_released++;
 }
 
-static void unknown(struct engine *e, struct op *op)
-{
-	op_finish(e, op, op->kind == OP_LAG ? OUT_NOQUORUM : OUT_UNKNOWN);
-}
-
-/* Nothing of what was sent can land any more when the time of the round is over. */
+/* Also if all masters have answered: one that has refused a RELEASE may take its double. */
 static void unknown_later(struct engine *e, struct op *op)
 {
+	op->heard = (uint8_t)count_bits(op->answered);
+	op->state = OPS_LANDING;
 	round_reset(e, op);
-	op_timer(e, op, op->t0_ns + e->landed_ns);
+	op->round = (op->round + 1) & ROUND_MASK;
+	release_timer(e, op);
 }
 
-/* Once more before the operation ends, with the time that its messages may take to land. */
-static bool may_send_again(const struct engine *e, const struct op *op)
+void release_fail(struct engine *e, struct op *op, enum outcome outcome)
 {
-	return e->now.fast_ns + e->landed_ns + e->landed_ns / 4 <= op->deadline_ns;
+	if (op->may_land)
+		unknown_later(e, op);
+	else
+		op_finish(e, op, outcome);
 }
 
 static void send_again_later(struct engine *e, struct op *op)
@@ -307,7 +316,7 @@ static unsigned count_later_locks(const struct engine *e, const struct op *op)
 
 void release_answered(struct engine *e, struct op *op)
 {
-	unsigned acks = round_count(e, op, VERDICT_ACK) - count_later_locks(e, op);
+	unsigned sealed = round_count(e, op, VERDICT_ACK), acks = sealed - count_later_locks(e, op);
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_ACK && (op->flags[i] & MSG_WAS_LIVE))
 			op->removed |= (uint16_t)(1u << i);
@@ -327,16 +336,12 @@ void release_answered(struct engine *e, struct op *op)
 	bool outdated = !op->voided && round_count(e, op, VERDICT_PROMISED) != 0; /* its guard */
 	if (!outdated && round_is_early(e, op) && may_send_again(e, op))
 		send_again_later(e, op);
-	else if (op->voided)
-		unknown_later(e, op);
-	else if (!outdated)
-		unknown(e, op);
-	else if (e->now.fast_ns < op->deadline_ns)
+	else if (outdated && e->now.fast_ns < op->deadline_ns)
 		op_retry_later(e, op); /* a writer was faster: look again what the value is */
-	else if (op->was_live)
-		unknown(e, op);
+	else if (!op->voided && sealed >= e->masters.majority)
+		unknown(e, op); /* nobody can take this grant up again */
 	else
-		op_finish(e, op, OUT_BUSY);
+		unknown_later(e, op);
 }
 
 void release_timer(struct engine *e, struct op *op)

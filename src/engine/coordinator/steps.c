@@ -6,8 +6,10 @@ static void retry(struct engine *e, struct op *op)
 {
 	bool late = e->now.fast_ns >= op->deadline_ns;
 	if (op->kind == OP_UPDATE || op->kind == OP_RELEASE) {
-		if (late)
-			op_finish(e, op, op->maybe || op->was_live ? OUT_UNKNOWN : OUT_BUSY);
+		if (late && op->kind == OP_RELEASE)
+			release_fail(e, op, OUT_BUSY);
+		else if (late)
+			op_finish(e, op, op->maybe ? OUT_UNKNOWN : OUT_BUSY);
 		else if (!op->sent && op->kind == OP_UPDATE) /* put off: one round may do */
 			update_start(e, op);
 		else if (!op->sent)
@@ -43,6 +45,7 @@ const struct op_steps op_steps[OP_STATES] = {
 	[OPS_PREPARE] = {prepare_start, prepare_answered, prepare_timeout, prepare_start},
 	[OPS_ACCEPT] = {update_start, accept_answered, prepare_timeout, prepare_start},
 	[OPS_RELEASE] = {release_start, release_answered, release_timer, release_voided},
+	[OPS_LANDING] = {.due = release_timer},
 	[OPS_RELEASED] = {NULL, release_heard, release_repeat, release_repeat_to_all},
 	[OPS_READ] = {read_start, read_answered, read_timer, read_start},
 	[OPS_RETRY] = {.due = retry},

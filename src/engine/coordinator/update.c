@@ -4,14 +4,17 @@
 
 static void goal_failed(struct engine *e, struct op *op, enum outcome outcome)
 {
+	bool refused = outcome == OUT_NOTFOUND || outcome == OUT_NOTOWNER;
 	if (op->adopting)
 		op_adopted(e, op, outcome);
 	else if (op->kind == OP_READ_QUORUM)
 		op_finish(e, op, OUT_NOQUORUM);
-	else if ((outcome == OUT_NOTFOUND || outcome == OUT_NOTOWNER) && release_is_repeated(e, op))
+	else if (refused && release_is_repeated(e, op))
 		return;
+	else if (op->kind == OP_RELEASE && (!refused || op->was_live))
+		release_fail(e, op, outcome);
 	else /* something of ours may have changed: then nothing else may be claimed */
-		op_finish(e, op, op->maybe || op->was_live ? OUT_UNKNOWN : outcome);
+		op_finish(e, op, op->maybe ? OUT_UNKNOWN : outcome);
 }
 
 static bool token_matches(const struct op *op, uint64_t token)

@@ -18,6 +18,7 @@ enum op_state {
 	OPS_PREPARE,
 	OPS_ACCEPT,
 	OPS_RELEASE,
+	OPS_LANDING,  /* a RELEASE has failed; UNKNOWN is said when it cannot land any more */
 	OPS_RELEASED, /* answered; until all masters have acknowledged it, or some seconds */
 	OPS_READ,
 	OPS_RETRY, /* waits for its timer, then begins its kind's round again */
@@ -86,8 +87,9 @@ struct op {
 	bool was_live; /* RELEASE: ours removed something; WAIT*: what it waits for has happened */
 	bool sent;
 	bool voided; /* a round was cut off by a change of the masters: what it did is not known */
-	bool resend; /* RELEASE: again when enough masters are there */
-	bool kept;   /* op_keep() */
+	bool may_land;   /* a RELEASE was sent */
+	bool resend;     /* RELEASE: again when enough masters are there */
+	bool kept;       /* op_keep() */
 	bool in_waiting; /* EV_CANCEL may name it */
 	bool in_queue;   /* in the list of waiters, or of those who watch */
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
