@@ -68,11 +68,25 @@ static bool mismatch_decided(const struct engine *e, const struct op *op)
 	return false;
 }
 
+/* Answers that show another value than the one with which the instance began. */
+static unsigned count_written(const struct engine *e, const struct op *op)
+{
+	unsigned n = 0;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
+		const struct answer *a = &op->answers[i];
+		n += op->verdicts[i] == VERDICT_MISMATCH &&
+		     version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) != 0;
+	}
+	return n;
+}
+
 /* An update half done stands in the way: to be finished first. */
 static bool is_half_written(
 	const struct engine *e, const struct op *op, struct ballot uid, unsigned acks)
 {
-	return acks > 0 && e->now.fast_ns < op->deadline_ns &&
+	if (acks == 0 && !op->adopting && count_written(e, op) > 0)
+		(void)round_best_uid(e, op, VERDICT_MISMATCH, &uid);
+	return e->now.fast_ns < op->deadline_ns &&
 	       acks + round_count_uid(e, op, VERDICT_MISMATCH, uid) >= e->masters.majority;
 }
 
@@ -98,7 +112,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 		return; /* the rest decides whether there is something to heal */
 	else if (is_half_written(e, op, uid, acks))
 		op_prepare(e, op, GOAL_EXTEND);
-	else if (absent + other >= enough)
+	else if (absent + other - (op->adopting ? 0 : count_written(e, op)) >= enough)
 		refused(e, op, OUT_NOTOWNER);
 	else if (round_is_early(e, op))
 		op_retry_later(e, op);

@@ -224,6 +224,12 @@ void release_heard(struct engine *e, struct op *op)
 	op->asked = left;
 }
 
+/* Or it was there when its value was compared, and that is all that the client asks. */
+static bool has_removed(const struct op *op)
+{
+	return op->was_live || op->idempotent || op->kind == OP_LAG;
+}
+
 static void released(struct engine *e, struct op *op, unsigned acks)
 {
 	round_rtt(e, op);
@@ -231,9 +237,7 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	release_leftovers(e, op, own_bit(e) & (uint16_t)~op->asked);
 	if (op->told != 0)
 		newcomers_note(e, op);
-	/* It was there when its value was compared. */
-	bool done = op->was_live || op->idempotent || op->kind == OP_LAG;
-	enum outcome outcome = done ? OUT_OK : OUT_NOTFOUND;
+	enum outcome outcome = has_removed(op) ? OUT_OK : OUT_NOTFOUND;
 	e->stats.released += outcome == OUT_OK && op->kind != OP_LAG;
 	struct result *r = op_reply(e, op, outcome);
 	r->token = op->uid.n;
@@ -325,8 +329,8 @@ void release_answered(struct engine *e, struct op *op)
 		/* The round before, cut off, may have been the one that removed it. */
 		if (op->voided && !op->was_live)
 			unknown_later(e, op);
-		else
-			released(e, op, acks);
+		else if (has_removed(op) || round_outstanding(op) == 0)
+			released(e, op, acks); /* else the last answer may tell of a copy */
 		return;
 	}
 	/* Who is silent may still release. Whatever is said before that can no longer happen,

@@ -1,0 +1,71 @@
+/* NOTFOUND and NOTOWNER say that nothing has changed, and that the lock is not the client's. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+/* The answer of the one master that has removed its copy is lost. At the other one the next lock
+ * takes the place of the copy before the RELEASE arrives. */
+static void release_that_ends_a_lock_does_not_say_notfound(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "a", "x", 30000);
+	fixture_lose_reply(f, 1, 3, MSG_RELEASE);
+	fixture_delay(f, 3, 2, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, 3, "a", "x");
+	fixture_lock_ok(f, 1, "a", "y", 30000);
+	fixture_let_go(f);
+	fixture_run_ms(f, 1100);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+/* One master has a write that comes to nothing, one lacks the lock, and one is out of reach. */
+static void half_a_write_does_not_tell_the_holder_to_stop(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "a", "x", 30000);
+	fixture_lose(f, 1, 0, MSG_ACCEPT);
+	(void)fixture_update(f, 1, "a", "x", "w");
+	fixture_link(f, 2, 3, false);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 3, "a", "x", 30000)), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+/* A value that was never written over is sure, on however few masters. */
+static void stranger_hears_notowner_of_a_lock_on_a_bare_majority(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "a", "x", 30000);
+	fixture_link(f, 2, 3, false);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 3, "a", "y", 30000)), OUT_NOTOWNER);
+	fixture_free(f);
+}
+
+static void stranger_hears_notowner_where_a_master_has_missed_a_write(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	assert_true(fixture_is_ok(f, fixture_update(f, 1, "a", "x", "w")));
+	fixture_link(f, 2, 3, false);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 3, "a", "y", 30000)), OUT_NOTOWNER);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(release_that_ends_a_lock_does_not_say_notfound),
+		cmocka_unit_test(half_a_write_does_not_tell_the_holder_to_stop),
+		cmocka_unit_test(stranger_hears_notowner_of_a_lock_on_a_bare_majority),
+		cmocka_unit_test(stranger_hears_notowner_where_a_master_has_missed_a_write),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
