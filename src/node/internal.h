@@ -133,6 +133,7 @@ struct node {
 	bool kept;          /* the shards have back what the last life held at its end */
 	struct state state; /* as it is, or will be, in the file */
 	uint64_t start_n;
+	uint64_t started_slow_ns;
 	uint64_t loaded_ceiling_n; /* 0: none */
 
 	struct mailbox_mesh *mesh;

@@ -21,11 +21,11 @@ void restart_init(struct restart *r, const struct restart_config *cfg)
 	if (ends && cfg->left_ms < cfg->max_lease_ms)
 		r->free_ns = cfg->now_slow_ns +
 			     engine_quarantine_ns(cfg->left_ms, cfg->attempt_ms, cfg->drift_ppm);
-	/* No round counts a vote that this node gave before it became a master, so it need not wait
-	 * for T_wait. It asks until D_Q has passed at most: a master that restarts may forget what
-	 * it holds before it has reported it here. */
+	/* T_wait counts from the start of the process: without its state file a master hears anew
+	 * that it is one. It asks until D_Q has passed at most: a master that restarts may forget
+	 * what it holds before it has reported it here. */
 	if (cfg->kind == RESTART_JOINED)
-		r->ask_ns = cfg->now_slow_ns;
+		r->ask_ns -= cfg->now_slow_ns - cfg->started_slow_ns;
 }
 
 void restart_distrust(struct restart *r)

@@ -15,8 +15,7 @@ enum restart_kind {
 	RESTART_STOPPED,    /* leases that end soon, says its file: it stopped in good order */
 	RESTART_KEPT,       /* nothing: the same, and it has back what it held */
 	RESTART_EMPTY,      /* everything above its ceiling */
-	RESTART_JOINED, /* nothing: it becomes a master now, and has to learn what the others hold
-			 */
+	RESTART_JOINED,     /* nothing since its start: it becomes a master now */
 };
 
 struct restart {
@@ -34,7 +33,8 @@ struct restart {
 struct restart_config {
 	enum restart_kind kind;
 	uint64_t now_slow_ns;
-	uint64_t objections_ns; /* how long to wait for objections at most */
+	uint64_t started_slow_ns; /* JOINED: when the process began */
+	uint64_t objections_ns;   /* how long to wait for objections at most */
 	uint32_t max_lease_ms, attempt_ms, drift_ppm;
 	uint32_t left_ms; /* STOPPED, KEPT: of the longest lease, counted from this start */
 	unsigned n_masters;

@@ -377,6 +377,7 @@ static void begin_restart(struct node *n, enum restart_kind kind, const struct c
 	const struct restart_config cfg = {
 		.kind = kind,
 		.now_slow_ns = now->slow,
+		.started_slow_ns = n->started_slow_ns,
 		.objections_ns = OBJECTIONS_MS * MS,
 		.max_lease_ms = n->cfg.max_lease_ms,
 		.attempt_ms = n->cfg.attempt_ms,
@@ -398,6 +399,7 @@ static void tell_no_master(struct node *n)
 
 void voting_init(struct node *n, const struct clocks *now)
 {
+	n->started_slow_ns = now->slow;
 	n->role = membership_role(&n->self.config, n->self.node);
 	if (n->role == ROLE_MASTER) {
 		begin_restart(n,

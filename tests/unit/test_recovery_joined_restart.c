@@ -84,11 +84,36 @@ static void late_report_brings_no_released_lock_back(void **state)
 	fixture_free(f);
 }
 
+/* Master 4 has lost its state file, and starts with the configuration of before it was added. So it
+ * takes itself for a new master. The next change comes before it has learned. */
+static void master_that_seems_new_reports_no_empty_memory(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(5, 2, fixture_quick_slot);
+	struct engine_members first = fixture_members(f, 4), m = first;
+	fixture_change_masters(f, &m, 4, 0);
+	fixture_run_ms(f, 2000);
+	fixture_lock_missed_by(f, 1, 2, "k", "holder", 50000);
+	fixture_cut(f, 1, 4, true);
+	fixture_crash(f, 4);
+	fixture_restart(f, 4);
+	fixture_move(f, 4, &first);
+	fixture_move(f, 4, &m);
+	fixture_status(f, 4, NODE_RESYNC);
+	fixture_crash(f, 1);
+	m = fixture_next(&m, 5, 0);
+	fixture_config_all(f, &m);
+	fixture_run_ms(f, 2000);
+	assert_int_not_equal(fixture_lock_at_last(f, 2, "k", "rival", 1000), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(third_of_three),
 		cmocka_unit_test(fifth_of_five),
+		cmocka_unit_test(master_that_seems_new_reports_no_empty_memory),
 		cmocka_unit_test(late_report_brings_no_released_lock_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

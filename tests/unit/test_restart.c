@@ -256,7 +256,26 @@ static void test_restart_with_an_old_copy_of_the_file_waits_like_any_other(void 
 	assert_int_equal(r.kind, RESTART_FIRST_BOOT);
 }
 
-/* Its votes of another life are none: it asks at once. */
+/* The danger: an added master has lost its state file and takes itself for new. It learns before a
+ * round has ended that counts a vote of its last life, and then votes for a second holder. */
+static void test_restart_of_a_master_that_seems_new_waits_for_its_votes(void **state)
+{
+	(void)state;
+	struct restart_config cfg = sample;
+	struct restart r;
+	uint64_t n = 0, ask_ns = start(RESTART_EMPTY).ask_ns;
+	cfg.kind = RESTART_JOINED;
+	cfg.started_slow_ns = sample.now_slow_ns;
+	cfg.now_slow_ns += 100 * MS;
+	restart_init(&r, &cfg);
+	struct restart_news news = at(ask_ns - 1);
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_WAIT);
+	assert_int_equal(restart_due_ns(&r), ask_ns);
+	news = at(ask_ns);
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_ASK);
+}
+
+/* Its process is older than T_wait. */
 static void test_restart_of_a_joined_master_asks_at_once(void **state)
 {
 	(void)state;
@@ -264,7 +283,7 @@ static void test_restart_of_a_joined_master_asks_at_once(void **state)
 	uint64_t n = 1;
 	struct restart_news news = at(5 * SEC);
 	news.in_sync = news.all_heard = true; /* of an earlier time */
-	assert_int_equal(restart_due_ns(&r), 5 * SEC);
+	assert_true(restart_due_ns(&r) <= 5 * SEC);
 	assert_int_equal(restart_next(&r, &news, &n), RESTART_ASK);
 	assert_int_equal(r.status, NODE_RESYNC);
 	assert_int_equal(restart_due_ns(&r), r.vote_ns);
@@ -378,6 +397,7 @@ int main(void)
 			test_restart_after_a_stop_in_good_order_learns_from_others_that_vote),
 		cmocka_unit_test(test_restart_after_a_stop_in_good_order_needs_everybodys_word),
 		cmocka_unit_test(test_restart_with_an_old_copy_of_the_file_waits_like_any_other),
+		cmocka_unit_test(test_restart_of_a_master_that_seems_new_waits_for_its_votes),
 		cmocka_unit_test(test_restart_of_a_joined_master_asks_at_once),
 		cmocka_unit_test(test_restart_after_an_orderly_stop_waits_for_the_leases_of_then),
 		cmocka_unit_test(test_restart_after_an_orderly_stop_needs_everybodys_word),

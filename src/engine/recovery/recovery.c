@@ -299,8 +299,7 @@ static void begin_to_vote(struct engine *e, struct slot_job *j)
 	vote(e, j->slot);
 	if (!slots_all_vote(e))
 		return;
-	if (e->recovery.restarted)
-		e->recovery.restarted = e->recovery.added = false;
+	e->recovery.restarted = false;
 	if (e->cfg.n_masters > 1)
 		e->recovery.mending_until_ns = e->now.slow_ns + MENDING * e->attempt_ns;
 	recovery_compare(e); /* what was locked and released while this went on */
@@ -511,20 +510,20 @@ void recovery_stop(struct engine *e)
 	e->recovery.due_ns = UINT64_MAX;
 }
 
-/* What this node knew as a master until now stays, for others to learn from. So does the empty
- * memory of one that was added and has not voted yet. */
+/* What this node knew as a master until now stays, for others to learn from. One that was added and
+ * has not voted yet has nothing to report: it may have voted in a life that it knows nothing of. */
 static void stop_voting(struct engine *e, enum slot_state next)
 {
 	for (unsigned i = 0; i < e->cfg.slots; i++) {
 		uint8_t state = e->recovery.slot_state[i];
-		bool knows = state == SLOT_VOTES || state == SLOT_KEPT || e->recovery.added;
+		bool knows = state == SLOT_VOTES || state == SLOT_KEPT;
 		e->recovery.slot_state[i] = (uint8_t)(knows ? next : SLOT_SILENT);
 	}
 	memset(e->recovery.slot_reports, 0, sizeof e->recovery.slot_reports);
 	memset(e->recovery.jobs, 0, sizeof e->recovery.jobs);
 	e->recovery.slots_voting = 0;
 	e->recovery.next_learn = 0;
-	e->recovery.in_background = e->recovery.added = false;
+	e->recovery.in_background = false;
 	e->recovery.compare_wanted |= e->recovery.comparing;
 	e->recovery.comparing = false;
 }
@@ -550,7 +549,7 @@ void recovery_config(struct engine *e, bool voted, bool changed)
 		memset(e->recovery.slot_state, SLOT_SILENT, sizeof e->recovery.slot_state);
 		memset(e->recovery.slot_voted, 0, sizeof e->recovery.slot_voted);
 		memset(e->recovery.jobs, 0, sizeof e->recovery.jobs);
-		e->recovery.in_background = e->recovery.added = true;
+		e->recovery.in_background = true;
 		e->recovery.forgetting = false;
 	}
 	if (e->cfg.replica)

@@ -126,7 +126,6 @@ struct recovery {
 	bool gave_up;  /* all that was granted before the start has ended: gave_up_n is the floor */
 	uint64_t gave_up_n;
 	bool report_waited_for; /* learn_first was asked for by another master */
-	bool added;             /* as a master, since this node started, and it has not voted yet */
 	bool forgetting;        /* RETIRED slots are to be emptied */
 	bool compare_wanted;    /* this master may have missed something */
 	bool comparing;
