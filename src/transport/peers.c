@@ -20,8 +20,7 @@ struct peers *peers_new(struct shard *s)
 	struct peers *p = calloc(1, sizeof *p);
 	if (p == NULL)
 		return NULL;
-	/* Ages are told on BOOTTIME, which NTP slews by up to a twelfth (chrony): less than T_msg.
-	 */
+	/* Between threads a message ages on BOOTTIME, which chrony slews by up to a twelfth. */
 	p->age_max_ns = (uint64_t)s->cfg.engine.attempt_ms * PPM / 10 * 9;
 	list_init(&p->links);
 	buf_init(&p->scratch, (size_t)2 * MSG_MAX_BYTES);
@@ -411,7 +410,8 @@ void peers_adopt(struct shard *s, const struct mail_adopt *a)
 		.node = a->node,
 		.tls = a->tls != NULL,
 		.echo_mclk = a->peer_mclk,
-		.echo_at = a->peer_mclk_at,
+		.echo_slow_ns = s->now.slow - (s->now.mclk - a->peer_mclk_at),
+		.clock_offset = s->now.mclk - s->now.fast,
 		.heard_at = s->now.mclk,
 		.beat_due = s->now.mclk,
 	};

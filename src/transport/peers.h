@@ -26,7 +26,9 @@ struct peer_link {
 	bool replaced; /* and another stream took its place */
 	bool heard;    /* a frame came */
 	bool tls;
-	uint64_t echo_mclk, echo_at; /* last clock reading of the peer, and when we had it */
+	uint64_t echo_mclk;    /* last clock reading of the peer */
+	uint64_t echo_slow_ns; /* when we had it */
+	uint64_t clock_offset; /* from `fast` to link_clock() */
 	uint64_t heard_at, beat_due;
 	/* The frame of this loop, at the end of link->out. */
 	bool open;
@@ -131,5 +133,12 @@ struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg
 void link_drop(struct shard *s, struct peer_link *pl, const char *reason);
 /* False: the link was dropped. */
 bool frame_open(struct shard *s, struct peer_link *pl);
+/* What frames are stamped with. It goes on from the mclk of the handshake at the pace of `fast`, so
+ * that no slew makes an echo look younger. */
+static inline uint64_t link_clock(const struct shard *s, const struct peer_link *pl)
+{
+	return s->now.fast + pl->clock_offset;
+}
+
 /* Stamp it with the epoch, the age of its oldest message, and so on. */
 void frame_finish(struct shard *s, struct peer_link *pl);

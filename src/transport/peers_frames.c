@@ -24,12 +24,14 @@ static void frame_stamp_echo(
 {
 	if (pl->echo_mclk == 0)
 		return;
-	if (birth >= pl->echo_at) {
+	int64_t held_ns = (int64_t)(s->now.slow - pl->echo_slow_ns - (s->now.mclk - birth));
+	if (held_ns >= 0) {
 		h->echo_mclk = pl->echo_mclk;
-		h->held_ns = birth - pl->echo_at;
+		/* The handshake has run on BOOTTIME, and each side's may be off by a twelfth. */
+		h->held_ns = (uint64_t)(pl->heard ? held_ns : held_ns / 13 * 11);
 		return;
 	}
-	uint64_t back = times_kappa_up(pl->echo_at - birth, s->cfg.engine.drift_ppm);
+	uint64_t back = times_kappa_up((uint64_t)-held_ns, s->cfg.engine.drift_ppm);
 	h->echo_mclk = pl->echo_mclk > back ? pl->echo_mclk - back : 1;
 }
 
@@ -44,7 +46,7 @@ void frame_finish(struct shard *s, struct peer_link *pl)
 		.epoch = s->cfg.members.epoch,
 		.src_inc = s->cfg.inc,
 		.dst_inc = pl->inc,
-		.mclk = s->now.mclk,
+		.mclk = link_clock(s, pl),
 		.hlc_n = engine_hlc(s->engine),
 		.src_node = s->cfg.engine.self,
 		.status = s->status.status,

@@ -27,8 +27,8 @@ static uint64_t age_at_most(uint64_t now, uint64_t echo, uint64_t held, uint32_t
 {
 	uint64_t since = now - echo;
 	uint64_t before = over_kappa_down(held, drift_ppm);
-	/* Held for longer than passed: a clock is off by more than rho, as while NTP slews it. The
-	 * undiminished time is a bound in any case. */
+	/* Held for longer than passed: a clock is off by more than rho, as in the first release
+	 * while NTP slews it. The undiminished time is a bound in any case. */
 	return before <= since ? since - before : since;
 }
 
@@ -147,7 +147,7 @@ static const char *header_wrong(
 		return "a frame of another incarnation";
 	if (h->dst_inc != s->cfg.inc)
 		return "a frame for another incarnation of this node";
-	if (h->echo_mclk > s->now.mclk)
+	if (h->echo_mclk > link_clock(s, pl))
 		return "it echoes a time that has not come yet";
 	return NULL;
 }
@@ -188,7 +188,7 @@ static const char *frame_in(
 		tell_control(s, MAIL_LINK_HEARD, pl->node, pl->index, pl->inc);
 	pl->heard = true;
 	pl->echo_mclk = h->mclk;
-	pl->echo_at = now;
+	pl->echo_slow_ns = s->now.slow;
 	pl->heard_at = peer->heard_at = now;
 	peer->status = h->status;
 	peer->slots_voting = h->slots_voting;
@@ -198,7 +198,8 @@ static const char *frame_in(
 	peer->count.frames_in++;
 	peer->count.bytes_in += h->frame_bytes;
 	engine_hlc_merge(s->engine, h->hlc_n);
-	uint64_t age = age_at_most(now, h->echo_mclk, h->held_ns, s->cfg.engine.drift_ppm);
+	uint64_t age =
+		age_at_most(link_clock(s, pl), h->echo_mclk, h->held_ns, s->cfg.engine.drift_ppm);
 	if (h->echo_mclk == 0 || age > s->peers->age_max_ns) {
 		peer->count.stale_frames += h->count != 0;
 		peer->missed |= h->count != 0;

@@ -27,7 +27,7 @@ struct frame_header {
 	uint64_t epoch;
 	uint64_t src_inc;
 	uint64_t dst_inc;
-	uint64_t mclk;      /* sender's BOOTTIME, ns */
+	uint64_t mclk; /* sender's clock for this link, ns; it goes on from that of its hello */
 	uint64_t echo_mclk; /* last mclk the sender had from the receiver; 0: none yet */
 	uint64_t held_ns; /* sender's time from having it to the birth of the oldest message here */
 	uint64_t hlc_n;   /* highest ballot n the sender knows */

@@ -114,6 +114,7 @@ unit_tests = [
     ['inlet', files('test_inlet.c', '../../src/mail/inlet.c'), [base_dep, threads]],
     ['peers', files('test_peers.c') + peers_world, [wire_dep, base_dep]],
     ['peers_missed', files('test_peers_missed.c') + peers_world, [wire_dep, base_dep]],
+    ['peers_slewed', files('test_peers_slewed.c') + peers_world, [wire_dep, base_dep]],
     ['peers_config', files('test_peers_config.c') + peers_world, [wire_dep, base_dep]],
     ['client', files('test_client.c'), [client_world, shard_dep]],
     ['client_commands', files('test_client_commands.c'), [client_world, shard_dep]],

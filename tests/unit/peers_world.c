@@ -279,7 +279,11 @@ static void end_news(struct end *e)
 void thread_loop(struct thread *t)
 {
 	uint64_t ns = node_ns(t->node);
-	struct clocks now = {.slow = ns, .fast = ns, .mclk = ns, .wall_us = ns / 1000};
+	uint64_t boot_ns = ns + (uint64_t)t->node->slewed_ns;
+	struct clocks now = {.slow = boot_ns < ns ? boot_ns : ns,
+		.fast = boot_ns > ns ? boot_ns : ns,
+		.mclk = boot_ns,
+		.wall_us = ns / 1000};
 
 	t->handler.collect(t->shard);
 	t->handler.begin(t->shard, &now);

@@ -54,6 +54,7 @@ struct node {
 	unsigned threads;
 	uint8_t id;
 	uint64_t inc, clock_ahead_ns;
+	int64_t slewed_ns; /* NTP has moved BOOTTIME by so much */
 	struct mailbox_mesh *mesh;
 	struct thread thread[3];
 };
