@@ -83,7 +83,7 @@ enum locker_outcome {
 	LOCKER_OK = 0,
 
 	/* Said by a node: */
-	LOCKER_HELD = 1,     /* LOCK: by another; WAITRELEASE: still held when the time was over */
+	LOCKER_HELD = 1,     /* LOCK: not yours; WAITRELEASE: still held when the time was over */
 	LOCKER_NOTOWNER = 2, /* held, and not with this value or token; nothing changed */
 	LOCKER_NOTFOUND = 3, /* not held; nothing changed */
 	LOCKER_NOQUORUM = 4, /* too few masters. LOCK: not yours, and the key may stay blocked for
@@ -248,7 +248,8 @@ struct locker_reply {
  * that is safe: LOCK with IDEMPOTENT, UPDATE only with a token (else LOCKER_UNKNOWN), all others as
  * they are. A node that answers NOTREADY, NOQUORUM or UNKNOWN is passed over likewise: the outcome
  * is one of these when no node could do better.
- * LOCK needs a value that nobody else uses: who takes the same one counts as the same holder.
+ * LOCK needs a value that nobody else uses: who takes the same one counts as the same holder. After
+ * a RELEASE that was sent twice or ended LOCKER_UNKNOWN it needs a new one: that may still arrive.
  * Returns reply->outcome; @ret may be NULL. */
 LOCKER_API enum locker_outcome locker_call(struct locker_client *client,
 	const struct locker_command *command, struct locker_reply *ret);
@@ -344,8 +345,11 @@ typedef void (*locker_event_fn)(void *context, struct locker_lock *lock, enum lo
 
 struct locker_lock_options {
 	struct locker_bytes key;
-	struct locker_bytes value; /* empty: a new unique one for each grant. One that is given has
-				    * to be unique among all who take this key */
+	struct locker_bytes
+		value; /* empty: a new unique one for each grant. One that is given has
+			* to be unique among all who take this key. It cannot tell two
+			* grants apart: one whose answer is lost with its node stays
+			* unused until it ends, and locker_acquire() finds the key held */
 	struct locker_bytes value_prefix; /* of those; empty: the client's */
 	int64_t ttl_ms;                   /* the lease; at least 1 */
 	bool extend;     /* keep it alive, every third of the lease, until it is released */
@@ -362,8 +366,8 @@ LOCKER_API enum locker_outcome locker_lock_new(struct locker_client *client,
 	const struct locker_lock_options *options, struct locker_lock **ret);
 
 /* Before the first locker_acquire(): the value of the options is no secret of this lock, others may
- * take the same key with it. So a request that may have taken the lock is not sent again, which
- * would find the lock of another: locker_acquire() ends with LOCKER_TIMEOUT then. */
+ * take the same key with it. So a request that may have taken the lock is not sent again:
+ * locker_acquire() ends with LOCKER_TIMEOUT then. */
 LOCKER_API void locker_lock_share_value(struct locker_lock *lock);
 
 /* Before the first locker_acquire(): nobody else can take the lock for @ms (at most 24 h, and the

@@ -185,10 +185,11 @@ struct request {
 	enum locker_outcome refusal; /* the last that another node may not repeat */
 	bool background;             /* counted in client->background */
 	bool on_wire;
-	bool once;     /* sent twice it would do something else: not again when unsure */
-	bool unsure;   /* an earlier try may have taken effect */
-	bool moved;    /* a connection has ended under it */
-	bool stands;   /* the node has taken it up, and will say more */
+	bool once;   /* sent twice it would do something else: not again when unsure */
+	bool anew;   /* LOCK: an earlier grant may have its value, so no repetition is IDEMPOTENT */
+	bool unsure; /* an earlier try may have taken effect */
+	bool moved;  /* a connection has ended under it */
+	bool stands; /* the node has taken it up, and will say more */
 	bool unwanted; /* leave as soon as it stands */
 	bool twice;    /* two answers are due */
 	uint8_t text[];

@@ -530,11 +530,13 @@ enum locker_outcome lock_begin_acquire(
 	take_back_events(l);
 	enum locker_outcome outcome =
 		send(l, &command, l->client->call_ns, l->client->answer_ns, lock_taken, hearer);
-	if (outcome != LOCKER_OK)
+	if (outcome != LOCKER_OK) {
 		l->state = LOCK_IDLE;
-	else
-		l->request->once = l->value_is_shared;
-	return outcome;
+		return outcome;
+	}
+	l->request->once = l->value_is_shared;
+	l->request->anew = l->value_is_given; /* the RELEASE of the last grant may be on its way */
+	return LOCKER_OK;
 }
 
 void lock_cancel(struct locker_lock *l)

@@ -85,7 +85,7 @@ static void add_options(struct words *w, const struct request *r, int64_t wait_m
 	}
 	if (async)
 		add_text(w, "ASYNC");
-	if (k->idempotent || r->unsure)
+	if (k->idempotent || (r->unsure && !r->anew))
 		add_text(w, "IDEMPOTENT");
 }
 

@@ -319,7 +319,7 @@ static void test_lines_nonsense_is_no_push(void **state)
 		struct fake_command *command = stand();
 		world_answer(&world, command, QUEUED("5"));
 		world_answer(&world, command, pushes[i]);
-		world_expect(&world, 1, "LOCK k v 900 WAIT 5000 ASYNC IDEMPOTENT");
+		world_expect(&world, 1, "LOCK k v 900 WAIT 5000 ASYNC");
 		teardown(NULL);
 		setup(NULL);
 	}

@@ -585,6 +585,17 @@ static void test_lock_released_where_a_node_does_not_greet(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
 }
 
+/* The danger: the repeated LOCK finds the grant before this one, which has the same value, and the
+ * RELEASE of that grant is still on its way. */
+static void test_lock_with_a_given_value_takes_up_no_earlier_grant(void **state)
+{
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_expect(&world, 0, "LOCK k v 900");
+	fake_hang_up(&world.nodes[0]);
+	world_answer(&world, world_expect(&world, 1, "LOCK k v 900"), GRANT("8", "899"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+}
+
 /* With a value that others have, too, a second request could find the lock of another. */
 static void test_lock_with_a_shared_value_is_asked_for_once(void **state)
 {
@@ -682,6 +693,7 @@ int main(void)
 		TEST(test_lock_left_after_a_late_extension),
 		TEST(test_lock_patience_leaves_time_before_the_risk),
 		TEST(test_lock_released_where_a_node_does_not_greet),
+		TEST(test_lock_with_a_given_value_takes_up_no_earlier_grant),
 		TEST(test_lock_with_a_shared_value_is_asked_for_once),
 		TEST(test_lock_leaves_an_idle_loop_alone),
 		TEST(test_lock_misuse),
