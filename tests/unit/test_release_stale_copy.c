@@ -61,6 +61,23 @@ static void stale_copy_is_no_release(void **state)
 	}
 }
 
+/* A new configuration puts the release off, and its second start is the sticky one. */
+static void stale_copy_is_no_release_at_the_second_start(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	struct engine_members same = fixture_members(f, 1);
+	lock_again(f, 1, "me");
+	fixture_lose(f, 1, 0, MSG_SYNC);
+	fixture_lose(f, 0, 1, MSG_RELEASE);
+	fixture_config(f, 1, &same);
+	uint64_t tag = fixture_release(f, 1, "k", "me");
+	fixture_config(f, 2, &same);
+	fixture_config(f, 3, &same);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+	assert_repetition_releases(f);
+}
+
 /* Master 2 knows the later lock only as a promise, and master 3 does not answer. */
 static void promise_may_be_the_later_lock(void **state)
 {
@@ -173,6 +190,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stale_copy_is_no_release),
+		cmocka_unit_test(stale_copy_is_no_release_at_the_second_start),
 		cmocka_unit_test(promise_may_be_the_later_lock),
 		cmocka_unit_test(stale_copy_is_no_update),
 		cmocka_unit_test(later_lock_is_extended_and_broken),

@@ -61,6 +61,7 @@ void release_start(struct engine *e, struct op *op)
 	bool sticky = l != NULL && lease_is_sticky(e, l, op->slot) &&
 		      release_is_of(e, op, l->token, lease_value(l)) &&
 		      count_bits(masters_reachable(e, op->slot)) >= e->masters.majority;
+	op->goal = GOAL_NONE; /* an earlier start may have been put off */
 	if (sticky)
 		release_send(e, op, lease_uid(l), lease_pb(e, l), lease_last_op(e, l));
 	else if (op->idempotent && l != NULL && op->backoff_ns == 0)
@@ -338,12 +339,12 @@ void release_answered(struct engine *e, struct op *op)
 	if (round_outstanding(op) > 0)
 		return;
 	bool outdated = !op->voided && round_count(e, op, VERDICT_PROMISED) != 0; /* its guard */
-	if (!outdated && round_is_early(e, op) && may_send_again(e, op))
+	if (!op->voided && sealed >= e->masters.majority)
+		unknown(e, op); /* nobody can take this grant up again */
+	else if (!outdated && round_is_early(e, op) && may_send_again(e, op))
 		send_again_later(e, op);
 	else if (outdated && e->now.fast_ns < op->deadline_ns)
 		op_retry_later(e, op); /* a writer was faster: look again what the value is */
-	else if (!op->voided && sealed >= e->masters.majority)
-		unknown(e, op); /* nobody can take this grant up again */
 	else
 		unknown_later(e, op);
 }

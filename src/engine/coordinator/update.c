@@ -218,6 +218,8 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	case GOAL_READ:
 		accept_start(e, op, ACCEPT_IDENTITY, answer_value(e, a), a->op_id, 0);
 		break;
+	case GOAL_NONE:
+		CHECK(false);
 	}
 }
 

@@ -28,6 +28,7 @@ enum op_state {
 
 /* Why an operation prepares a ballot. */
 enum prepare_goal {
+	GOAL_NONE,
 	GOAL_UPDATE,
 	GOAL_RELEASE,
 	GOAL_EXTEND, /* identity write, then EXTEND again */
