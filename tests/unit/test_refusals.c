@@ -1,4 +1,5 @@
-/* NOTFOUND and NOTOWNER say that nothing has changed, and that the lock is not the client's. */
+/* A refusal says that nothing has changed, or that the lock is not the client's. Both must be true.
+ */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
@@ -36,14 +37,47 @@ static void half_a_write_does_not_tell_the_holder_to_stop(void **state)
 	fixture_free(f);
 }
 
-/* A value that was never written over is sure, on however few masters. */
-static void stranger_hears_notowner_of_a_lock_on_a_bare_majority(void **state)
+/* Master 1 has missed a write. Master 3 has missed an extension, and its copy has ended. */
+static void old_value_does_not_tell_the_holder_to_stop(void **state)
 {
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
-	fixture_lock_missed_by(f, 1, 3, "a", "x", 30000);
+	fixture_lock_ok(f, 2, "a", "x", 3000);
+	fixture_lose(f, 2, 3, MSG_EXTEND);
+	assert_true(fixture_is_ok(f, fixture_extend(f, 2, "a", "x", 60000)));
+	fixture_lose(f, 2, 1, MSG_ACCEPT);
+	assert_true(fixture_is_ok(f, fixture_update(f, 2, "a", "x", "y")));
+	fixture_run_ms(f, 3100);
 	fixture_link(f, 2, 3, false);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 3, "a", "y", 30000)), OUT_UNKNOWN);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "a", "y", 30000)), OUT_OK);
+	fixture_free(f);
+}
+
+/* A lock that is held is on a master of each majority. */
+static void stranger_hears_notowner_amid_a_race(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lose(f, 0, 0, MSG_TRYLOCK);
+	(void)fixture_lock(f, 1, "a", "p", 30000);
+	(void)fixture_lock(f, 2, "a", "q", 30000);
 	assert_int_equal(fixture_outcome(f, fixture_extend(f, 3, "a", "y", 30000)), OUT_NOTOWNER);
+	fixture_free(f);
+}
+
+/* Master 1 extends its copy, and the others will take that end over. */
+static void extension_on_one_master_is_not_called_nothing(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "x", 5000);
+	fixture_link(f, 1, 3, false);
+	fixture_crash(f, 2);
+	fixture_restart(f, 2);
+	uint64_t tag = fixture_extend(f, 1, "a", "x", 60000);
+	fixture_run_ms(f, 2100);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
 	fixture_free(f);
 }
 
@@ -64,7 +98,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(release_that_ends_a_lock_does_not_say_notfound),
 		cmocka_unit_test(half_a_write_does_not_tell_the_holder_to_stop),
-		cmocka_unit_test(stranger_hears_notowner_of_a_lock_on_a_bare_majority),
+		cmocka_unit_test(old_value_does_not_tell_the_holder_to_stop),
+		cmocka_unit_test(stranger_hears_notowner_amid_a_race),
+		cmocka_unit_test(extension_on_one_master_is_not_called_nothing),
 		cmocka_unit_test(stranger_hears_notowner_where_a_master_has_missed_a_write),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,23 +68,11 @@ static bool mismatch_decided(const struct engine *e, const struct op *op)
 	return false;
 }
 
-/* Answers that show another value than the one with which the instance began. */
-static unsigned count_written(const struct engine *e, const struct op *op)
-{
-	unsigned n = 0;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
-		const struct answer *a = &op->answers[i];
-		n += op->verdicts[i] == VERDICT_MISMATCH &&
-		     version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) != 0;
-	}
-	return n;
-}
-
 /* An update half done stands in the way: to be finished first. */
 static bool is_half_written(
 	const struct engine *e, const struct op *op, struct ballot uid, unsigned acks)
 {
-	if (acks == 0 && !op->adopting && count_written(e, op) > 0)
+	if (acks == 0 && !op->adopting)
 		(void)round_best_uid(e, op, VERDICT_MISMATCH, &uid);
 	return e->now.fast_ns < op->deadline_ns &&
 	       acks + round_count_uid(e, op, VERDICT_MISMATCH, uid) >= e->masters.majority;
@@ -98,6 +86,10 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 	unsigned absent = round_count(e, op, VERDICT_ABSENT);
 	unsigned mismatch = round_count(e, op, VERDICT_MISMATCH);
 	unsigned other = round_count(e, op, VERDICT_OTHER) + mismatch;
+	/* Masters that show one instance with other values may have missed a write, or have one
+	 * that comes to nothing. */
+	struct ballot theirs;
+	unsigned unsure = op->adopting ? 0 : round_best_uid(e, op, VERDICT_MISMATCH, &theirs);
 	bool all_in = round_outstanding(op) == 0;
 	unsigned enough =
 		op->adopting ? e->masters.blocking : e->masters.majority; /* HELD claims less */
@@ -112,7 +104,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 		return; /* the rest decides whether there is something to heal */
 	else if (is_half_written(e, op, uid, acks))
 		op_prepare(e, op, GOAL_EXTEND);
-	else if (absent + other - (op->adopting ? 0 : count_written(e, op)) >= enough)
+	else if (absent + other - unsure >= enough)
 		refused(e, op, OUT_NOTOWNER);
 	else if (round_is_early(e, op))
 		op_retry_later(e, op);
@@ -139,6 +131,7 @@ void extend_answered(struct engine *e, struct op *op)
 	struct ballot uid = {0};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
 	unsigned same = of_one_version(e, op);
+	op->prolonged |= acks > 0;
 	if (same >= e->masters.majority) {
 		uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
 		bool ended = belief_ns != 0 && e->now.fast_ns - op->t0_ns >= belief_ns;
