@@ -81,6 +81,20 @@ static void extension_on_one_master_is_not_called_nothing(void **state)
 	fixture_free(f);
 }
 
+/* The client has lost its grant with its node, and comes while another waiter's attempt runs. */
+static void idempotent_waiter_does_not_wait_behind_its_own_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "p", 60000);
+	fixture_delay(f, 2, 0, MSG_TRYLOCK);
+	(void)fixture_lock_wait(f, 2, "a", "q", 60000, 60000);
+	uint64_t tag = fixture_lock_idempotent(f, 2, "a", "p", 60000, 5000);
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
 static void stranger_hears_notowner_where_a_master_has_missed_a_write(void **state)
 {
 	(void)state;
@@ -101,6 +115,7 @@ int main(void)
 		cmocka_unit_test(old_value_does_not_tell_the_holder_to_stop),
 		cmocka_unit_test(stranger_hears_notowner_amid_a_race),
 		cmocka_unit_test(extension_on_one_master_is_not_called_nothing),
+		cmocka_unit_test(idempotent_waiter_does_not_wait_behind_its_own_lock),
 		cmocka_unit_test(stranger_hears_notowner_where_a_master_has_missed_a_write),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,9 +19,11 @@ static void wait_in_queue(struct engine *e, struct op *op)
 	op_timer(e, op, lock_wait_until_ns(e, op));
 }
 
-static bool head_is_parked(const struct engine *e, const struct queue *l)
+/* An EXTEND by its value would confirm an attempt that the head may yet have to abort. */
+static bool meets_attempt(const struct engine *e, const struct queue *l, const struct op *op)
 {
-	return op_at(e, l->lock_head - 1)->state == OPS_LOCK_PARKED;
+	const struct op *head = op_at(e, l->lock_head - 1);
+	return head->state != OPS_LOCK_PARKED && bytes_eq(op_value(e, head), op_value(e, op));
 }
 
 void lock_start(struct engine *e, struct op *op)
@@ -49,9 +51,8 @@ void lock_start(struct engine *e, struct op *op)
 		op_free(e, op);
 		return;
 	}
-	if (behind && op->wait && op->idempotent && head_is_parked(e, l)) {
-		/* It may be in line behind its own lock. While the head's own attempt runs, an
-		 * EXTEND by value would confirm what that may yet have to abort. */
+	if (behind && op->wait && op->idempotent && !meets_attempt(e, l, op)) {
+		/* It may be in line behind its own lock. */
 		op->adopting = true;
 		op_go(e, op, OPS_EXTEND);
 	} else if (behind && op->wait) {
