@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/list.h"
 #include "client/address.h"
+#include "clock/instant.h"
 #include "locker/locker.h"
 #include "tls/tls.h"
 #include "wire/resp.h"
@@ -26,17 +27,12 @@ static inline int64_t later(int64_t ns, int64_t more_ns)
 	return ns > NEVER_NS - more_ns ? NEVER_NS : ns + more_ns;
 }
 
-/* A point in time on both clocks that count for a lease: protocol.md 2.6. */
-struct instant {
-	int64_t boot_ns, raw_ns;
-};
-
 struct client_clock {
 	void (*read)(void *context, struct instant *ret);
 	void *context;
 };
 
-/* CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW. */
+/* instant_now() */
 void client_clock_read(void *context, struct instant *ret);
 
 struct timer {

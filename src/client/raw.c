@@ -93,15 +93,13 @@ static void name_node(int fd, char *ret, size_t bytes)
 void raw_replied(struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct answer *a = answer_new(r->conn->reply);
-	int64_t boot_ns = c->now.boot_ns - r->sent_at.boot_ns;
-	int64_t raw_ns = c->now.raw_ns - r->sent_at.raw_ns;
 
 	free(r->raw->answer);
 	r->raw->answer = a;
 	if (!a)
 		return;
 	a->seen.outcome = reply->outcome;
-	a->seen.age_ms = ((boot_ns > raw_ns ? boot_ns : raw_ns) + NS_PER_MS - 1) / NS_PER_MS;
+	a->seen.age_ms = (instant_between_ns(r->sent_at, c->now) + NS_PER_MS - 1) / NS_PER_MS;
 	memcpy(a->message, reply->message, sizeof a->message);
 	name_node(r->conn->fd, a->node, sizeof a->node);
 }

@@ -235,9 +235,7 @@ static void reply_clear(struct locker_reply *reply)
 
 static int64_t left_ms(const struct locker_client *c, const struct request *r, int64_t valid_ms)
 {
-	int64_t boot_ns = c->now.boot_ns - r->sent_at.boot_ns;
-	int64_t raw_ns = c->now.raw_ns - r->sent_at.raw_ns;
-	int64_t left_ns = valid_ms * NS_PER_MS - (boot_ns > raw_ns ? boot_ns : raw_ns);
+	int64_t left_ns = valid_ms * NS_PER_MS - instant_between_ns(r->sent_at, c->now);
 
 	return left_ns > 0 ? left_ns / NS_PER_MS : 0;
 }

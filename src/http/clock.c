@@ -1,7 +1,7 @@
+#include "clock/instant.h"
 #include "http/internal.h"
-#include "io/io.h"
 
 uint64_t http_now_ms(void)
 {
-	return io_instant_now().raw_ns / 1000000;
+	return (uint64_t)instant_read_ns(CLOCK_MONOTONIC_RAW) / 1000000;
 }

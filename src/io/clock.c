@@ -30,19 +30,6 @@ uint64_t io_wall_us(void)
 	return now > 0 ? (uint64_t)now : 0;
 }
 
-struct io_instant io_instant_now(void)
-{
-	return (struct io_instant){
-		.boot_ns = read_clock(CLOCK_BOOTTIME), .raw_ns = read_clock(CLOCK_MONOTONIC_RAW)};
-}
-
-uint64_t io_elapsed_ns(const struct io_instant *since)
-{
-	struct io_instant now = io_instant_now();
-	uint64_t boot = now.boot_ns - since->boot_ns, raw = now.raw_ns - since->raw_ns;
-	return boot > raw ? boot : raw;
-}
-
 /* A number from the environment within +-@max; 0 when it is missing or none. */
 static int64_t number_from(const char *name, int64_t max)
 {

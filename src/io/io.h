@@ -88,13 +88,6 @@ void io_clock_read(struct io_clock *c, struct clocks *ret);
 void io_clock_show(struct io_clock *c, struct io_clock_view *view);
 /* What clocks.slow of that thread would be now. Any thread; takes no lock. */
 uint64_t io_clock_slow_ns(struct io_clock_view *view);
-/* A point in time on both clocks that count for a lease (protocol.md 2.6), and how long ago it was
- * on whichever more time has gone by. */
-struct io_instant {
-	uint64_t boot_ns, raw_ns;
-};
-struct io_instant io_instant_now(void);
-uint64_t io_elapsed_ns(const struct io_instant *since);
 uint64_t io_wall_us(void);
 
 /* ---- listen.c ---- */

@@ -7,6 +7,7 @@
 
 #include "api/command.h"
 #include "base/hash.h"
+#include "clock/instant.h"
 #include "node/internal.h"
 #include "frontend/frontend.h"
 
@@ -17,9 +18,9 @@ static uint64_t ms_up(uint64_t ns)
 	return ns / MS + (ns % MS != 0);
 }
 
-static int64_t left_ms(const struct locker_reply *reply, const struct io_instant *asked)
+static int64_t left_ms(const struct locker_reply *reply, const struct instant *asked)
 {
-	int64_t gone = (int64_t)ms_up(io_elapsed_ns(asked));
+	int64_t gone = (int64_t)ms_up((uint64_t)elapsed_ns(*asked));
 	return reply->valid_ms > gone ? reply->valid_ms - gone : 0;
 }
 
@@ -83,7 +84,7 @@ static void fill_reply(struct locker_reply *reply, const struct guest *g, const 
 		return;
 	reply->token = r->token;
 	reply->valid_ms = (int64_t)r->valid_ms;
-	reply->left_ms = left_ms(reply, &(struct io_instant){g->boot_ns, g->raw_ns});
+	reply->left_ms = left_ms(reply, &(struct instant){g->boot_ns, g->raw_ns});
 	reply->remaining_ms = (int64_t)ms_up(r->remaining_ns);
 	reply->held_ms = (int64_t)(r->held_ns / MS);
 	reply->lag_ms = (double)r->elapsed_ns / 1e6;
@@ -196,7 +197,7 @@ static struct shard_thread *thread_of(struct node *n, uint64_t hash)
 }
 
 static enum locker_outcome ask(struct locker_node *node, const struct locker_command *command,
-	locker_reply_fn fn, void *context, struct io_instant *ret_asked, const char **ret_why)
+	locker_reply_fn fn, void *context, struct instant *ret_asked, const char **ret_why)
 {
 	struct node *n =
 		node == NULL ? NULL : atomic_load_explicit(&node->open, memory_order_acquire);
@@ -207,7 +208,7 @@ static enum locker_outcome ask(struct locker_node *node, const struct locker_com
 	if (bad != LOCKER_OK)
 		return bad;
 	char probe[KEY_MAX_BYTES];
-	*ret_asked = io_instant_now();
+	*ret_asked = instant_now();
 	struct guest_call call = {.guest = {.answer = answer,
 					  .fn = (void (*)(void))fn,
 					  .context = context,
@@ -233,7 +234,7 @@ static enum locker_outcome ask(struct locker_node *node, const struct locker_com
 enum locker_outcome locker_node_submit(struct locker_node *node,
 	const struct locker_command *command, locker_reply_fn fn, void *context)
 {
-	struct io_instant asked;
+	struct instant asked;
 	const char *why;
 	return fn == NULL ? LOCKER_USAGE : ask(node, command, fn, context, &asked, &why);
 }
@@ -257,7 +258,7 @@ enum locker_outcome locker_node_call(
 	struct locker_node *node, const struct locker_command *command, struct locker_reply *ret)
 {
 	struct waiter w = {.ret = ret};
-	struct io_instant asked;
+	struct instant asked;
 	const char *why = "this is a callback of a node";
 	(void)sem_init(&w.done, 0, 0);
 	enum locker_outcome outcome =

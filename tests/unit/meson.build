@@ -69,6 +69,7 @@ unit_tests = [
     ['recovery_told_absent', files('test_recovery_told_absent.c'), [fixture, engine_dep]],
     ['recovery_cut_holders', files('test_recovery_cut_holders.c'), [fixture, engine_dep]],
     ['recovery_quarantined', files('test_recovery_quarantined.c'), [fixture, engine_dep]],
+    ['instant', files('test_instant.c'), [base_dep]],
     ['refusals', files('test_refusals.c'), [fixture, engine_dep]],
     ['release_unanswered', files('test_release_unanswered.c'), [fixture, engine_dep]],
     ['engine_regressions', files('test_engine_regressions.c'), [fixture, engine_dep]],

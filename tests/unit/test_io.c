@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "clock/instant.h"
 #include "io_world.h"
 
 /* ---- bytes in and out ---- */
@@ -254,12 +255,12 @@ static void test_io_sleeps_beside_a_paused_link(void **state)
 		(void)usleep(100);
 	}
 	(void)usleep(STILL_MS * 1000);
-	struct io_instant then = io_instant_now();
+	struct instant then = instant_now();
 	uint64_t loops = io_stats(io)->loops;
 	(void)usleep(STILL_MS * 1000);
 	loops = io_stats(io)->loops - loops;
 	/* It looks round once a second. */
-	assert_true(loops <= FEW + io_elapsed_ns(&then) / SECOND_NS);
+	assert_true(loops <= FEW + (uint64_t)elapsed_ns(then) / SECOND_NS);
 	(void)close(fd);
 	server_end(s);
 }

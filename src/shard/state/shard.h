@@ -17,7 +17,7 @@ struct guest {
 	/* For answer(). */
 	void (*fn)(void);
 	void *context;
-	uint64_t boot_ns, raw_ns; /* when he asked */
+	int64_t boot_ns, raw_ns; /* when the caller asked */
 	uint64_t token;
 	uint8_t verb;
 	uint8_t asks; /* enum guest_asks: which record of the inlet this is the beginning of */
