@@ -357,6 +357,25 @@ static void check_denied(struct world *w, const struct call *call, const struct 
 			call->client, c->belief.token, call->key);
 }
 
+/* A holder hears NOTOWNER only when its value is written over for good. */
+static void check_not_owner(struct world *w, const struct call *call, const struct result *r)
+{
+	if (call->client >= CLIENTS_MAX || !call->own_value || call->kind != OP_EXTEND ||
+		w->swarm.back_ppm != 0 || world_is_mixed(w))
+		return;
+	struct client *c = &w->client[call->client];
+	bool holds = client_believes(w, c) && (!call->has_token || call->token == c->belief.token);
+	if (r->outcome == OUT_NOTOWNER && holds) {
+		c->lost_value = call->value;
+		c->lost_token = c->belief.token;
+	}
+	if (r->outcome == OUT_OK && call->value == c->lost_value && r->token == c->lost_token)
+		violation(w, RUN_UNSAFE,
+			"denied: client %u was told NOTOWNER, and extends token %" PRIu64
+			" of key %u",
+			call->client, r->token, call->key);
+}
+
 /* Whoever waits for a release is told of one. To a replica a lease ends that was extended and of
  * which it has not heard yet. */
 static void check_ended(struct world *w, const struct call *call)
@@ -388,4 +407,5 @@ void check_reply(struct world *w, const struct call *call, const struct result *
 	if (r->outcome == OUT_OK && call->kind == OP_RELEASE && r->token != 0)
 		check_release(w, call->key, r->token);
 	check_denied(w, call, r);
+	check_not_owner(w, call, r);
 }

@@ -46,11 +46,11 @@ void history_end(struct world *w, const struct call *call, const struct result *
 	struct record *rec = record_of(w, call);
 	if (rec == NULL)
 		return;
-	/* A RELEASE that was doubled may hear from the second copy only that nothing was there, or,
-	 * of a Redlock client, that it is done. */
-	bool unknown =
-		r->outcome == OUT_UNKNOWN || (call->kind == OP_RELEASE && w->opt->redlock) ||
-		(call->kind == OP_RELEASE && r->outcome != OUT_OK && r->outcome != OUT_NOTOWNER);
+	/* A Redlock client hears OK of another node's release. In the first release one that has
+	 * ended a lock may say that nothing has changed. */
+	bool refused = r->outcome != OUT_OK && r->outcome != OUT_NOTOWNER;
+	bool unsure = w->opt->redlock || (refused && world_is_mixed(w));
+	bool unknown = r->outcome == OUT_UNKNOWN || (call->kind == OP_RELEASE && unsure);
 	rec->done = true;
 	rec->optional = unknown;
 	rec->outcome = unknown ? OUT_UNKNOWN : (uint8_t)r->outcome;

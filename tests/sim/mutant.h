@@ -48,6 +48,10 @@ enum mutant {
 	MUTANT_EXTEND_LATE,      /* extensions count beyond the window, and arrive then */
 	MUTANT_RELEASE_MINORITY, /* one acknowledgement is a release */
 	MUTANT_RELEASE_UNKNOWN_EARLY, /* UNKNOWN while it can still land */
+	MUTANT_RELEASE_REFUSED,       /* ... or its double, since all masters have answered */
+	MUTANT_RELEASE_NOTFOUND,      /* NOTFOUND before all masters have answered */
+	MUTANT_RENEW_ONCE,            /* LOCK IDEMPOTENT tries for a new ballot only once */
+	MUTANT_EXTEND_UNDECIDED,      /* NOTOWNER because of half a write */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
 	MUTANT_RELEASE_SLOW,      /* it is first repeated after T_att */

@@ -94,6 +94,7 @@ static enum fault_kind fault_at(struct world *w, unsigned kind, unsigned from, u
 {
 	const struct scenario *s = run.scenario;
 	if (kind == POINT_NONE || run.start == 0 || w->calm || run.points == POINTS_MAX ||
+		w->now < run.start + s->faults_from_ms * MS ||
 		(s->faults_ms != 0 && w->now > run.start + s->faults_ms * MS))
 		return FAULT_KINDS;
 	struct point p = {.kind = (uint8_t)kind,

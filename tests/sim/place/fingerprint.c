@@ -163,6 +163,8 @@ static void print_letter(struct print *p, const struct letter *l)
 /* It was sent over a connection that is no more. */
 static bool never_arrives(const struct world *w, const struct item *it)
 {
+	if (run.scenario->last_words)
+		return false;
 	if (it->kind == ITEM_MSG) {
 		const struct mail *m = &w->mail[it->idx];
 		return m->stream != w->stream[m->from][m->to];

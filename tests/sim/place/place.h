@@ -158,19 +158,22 @@ enum drawn { WRITTEN, DRAWN_ANY, DRAWN_BROKEN_LINK };
 
 struct scenario {
 	const char *name, *story;
-	uint16_t ms;        /* length of the script */
-	uint16_t faults_ms; /* no fault strikes later than that; 0: at any time */
-	uint8_t masters;    /* 0: 3 */
-	uint8_t nodes;      /* 0: the masters only */
-	uint8_t slots;      /* 0: 1 */
-	uint8_t delay_ms;   /* of a message; 0: 1 */
-	uint8_t slow_nodes; /* a bit per node whose clock runs slow; the others run fast */
-	uint8_t far;        /* messages to and from this node take 2.5 ms more */
-	uint8_t away;       /* without a fault free keys can be locked while this node is away */
-	bool membership;    /* the masters change, or there are replicas */
+	uint16_t ms;             /* length of the script */
+	uint16_t faults_ms;      /* no fault strikes later than that; 0: at any time */
+	uint16_t faults_from_ms; /* nor earlier than that */
+	uint8_t masters;         /* 0: 3 */
+	uint8_t nodes;           /* 0: the masters only */
+	uint8_t slots;           /* 0: 1 */
+	uint8_t delay_ms;        /* of a message; 0: 1 */
+	uint8_t slow_nodes;      /* a bit per node whose clock runs slow; the others run fast */
+	uint8_t far;             /* messages to and from this node take 2.5 ms more */
+	uint8_t away;     /* without a fault free keys can be locked while this node is away */
+	bool membership;  /* the masters change, or there are replicas */
 	uint32_t without; /* a bit per fault_kind that is not placed: too few masters would be left
 			   * that know the lock */
 	bool varied;      /* not as it is written: variants.c */
+	bool last_words;  /* messages under way arrive, also if their node dies or their link breaks
+			   */
 	bool exact;       /* it has no variants */
 	uint8_t drawn;    /* its variants are scripts of their own: enum drawn */
 	uint16_t older;   /* a bit per node that runs the first release */

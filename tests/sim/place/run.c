@@ -75,6 +75,7 @@ static void configure(struct world *w, const struct scenario *s)
 		.files = true,
 		.quick_starts = true,
 		.move_ns = 1,
+		.old_stream_ppm = s->last_words ? 1000000 : 0,
 		.upgrade_ppm = s->upgraded ? 1000000 : 0,
 		.writers = CLIENTS_MAX,
 		.drift_ppm = 1000};

@@ -146,7 +146,8 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 		return holds && c->belief.key == a->key;
 	case KEEP:
 	case TAKE:
-		return c->value != 0 && !c->gone_release && !holds;
+		return c->value != 0 && !c->gone_release && !holds &&
+		       (a->what == TAKE || !c->must_renew);
 	case RELOCK:
 		return c->gone_release && c->outcome == OUT_OK;
 	case BREAK:
