@@ -95,6 +95,24 @@ static void idempotent_waiter_does_not_wait_behind_its_own_lock(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 has lost its power, and the head's attempt waits for it. */
+static void idempotent_waiter_stays_in_the_queue_during_a_split(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_pause(f, 3, true);
+	fixture_delay(f, 0, 0, MSG_TRYLOCK);
+	(void)fixture_lock_wait(f, 1, "a", "p", 60000, 60000);
+	(void)fixture_lock_wait(f, 2, "a", "q", 60000, 60000);
+	fixture_let_go(f);
+	uint64_t first = fixture_lock_idempotent(f, 1, "a", "r", 60000, 60000);
+	uint64_t second = fixture_lock_idempotent(f, 2, "a", "s", 60000, 60000);
+	fixture_run_ms(f, 3000);
+	assert_null(fixture_result(f, first));
+	assert_null(fixture_result(f, second));
+	fixture_free(f);
+}
+
 static void stranger_hears_notowner_where_a_master_has_missed_a_write(void **state)
 {
 	(void)state;
@@ -116,6 +134,7 @@ int main(void)
 		cmocka_unit_test(stranger_hears_notowner_amid_a_race),
 		cmocka_unit_test(extension_on_one_master_is_not_called_nothing),
 		cmocka_unit_test(idempotent_waiter_does_not_wait_behind_its_own_lock),
+		cmocka_unit_test(idempotent_waiter_stays_in_the_queue_during_a_split),
 		cmocka_unit_test(stranger_hears_notowner_where_a_master_has_missed_a_write),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -100,7 +100,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 					       * this value too */
 	else if (mismatch_decided(e, op) || other - mismatch >= enough)
 		refused(e, op, OUT_NOTOWNER);
-	else if (!all_in && mismatch > 0)
+	else if (!all_in && mismatch > 0 && (acks > 0 || !op->adopting))
 		return; /* the rest decides whether there is something to heal */
 	else if (is_half_written(e, op, uid, acks))
 		op_prepare(e, op, GOAL_EXTEND);
