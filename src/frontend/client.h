@@ -431,8 +431,10 @@ void async_cancel_all(struct shard *s, struct client_conn *conn);
 bool async_cancel(struct shard *s, struct client_conn *conn, uint64_t id);
 /* READ QUORUM on behalf of a command that needs its answer (without the bytes) to go on. True: here
  * it is. False: return *ret_run; where that is RUN_WAIT the command runs anew when the answer is
- * there. Nothing else of the connection runs meanwhile. */
-bool op_look_first(struct request *rq, struct bytes key, struct result *ret, enum run *ret_run);
+ * there. Nothing else of the connection runs meanwhile. @to_add: the longest time that a master has
+ * left, not the shortest. */
+bool op_look_first(
+	struct request *rq, struct bytes key, bool to_add, struct result *ret, enum run *ret_run);
 /* OP_READ for each of argv[1..]; the reply is how many are held. */
 enum run op_start_exists(struct request *rq);
 /* NULL: as many are in flight as may be. */

@@ -355,12 +355,14 @@ static bool look_end(struct request *rq, enum run run, enum run *ret_run)
 	return false;
 }
 
-bool op_look_first(struct request *rq, struct bytes key, struct result *ret, enum run *ret_run)
+bool op_look_first(
+	struct request *rq, struct bytes key, bool to_add, struct result *ret, enum run *ret_run)
 {
 	struct shard *s = rq->s;
 	struct client_conn *conn = rq->conn;
 	struct event ev = {.type = EV_OP};
 	ev.op.kind = OP_READ_QUORUM;
+	ev.op.has_ttl = to_add;
 	ev.op.key = key;
 	ev.op.hash = hash_bytes(key);
 	*ret_run = RUN_WAIT;

@@ -187,7 +187,7 @@ enum run del_command(struct request *rq)
 		return refused_delete_command(rq);
 	if (!arg_key(rq, 1))
 		return RUN_DONE;
-	if (!op_look_first(rq, rq->argv[1], &held, &run))
+	if (!op_look_first(rq, rq->argv[1], false, &held, &run))
 		return run;
 	op->kind = OP_RELEASE;
 	op->key = rq->argv[1];

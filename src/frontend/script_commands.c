@@ -138,7 +138,7 @@ static bool add_to_left(struct request *rq, struct op_request *op, uint32_t add_
 	struct result *ret_left, enum run *ret_run)
 {
 	uint32_t max_ms = rq->s->cfg.engine.max_lease_ms;
-	if (!op_look_first(rq, op->key, ret_left, ret_run))
+	if (!op_look_first(rq, op->key, true, ret_left, ret_run))
 		return false;
 	if (ret_left->outcome != OUT_OK)
 		return true;
@@ -243,7 +243,7 @@ static enum run look(struct request *rq, const struct plan_input *in, const stru
 {
 	struct result r;
 	enum run run;
-	if (!op_look_first(rq, p->key, &r, &run))
+	if (!op_look_first(rq, p->key, false, &r, &run))
 		return run;
 	if (r.outcome != OUT_OK && r.outcome != OUT_NULL)
 		return reply_looked(rq, REPLY_PLAN, p->replies, &r);

@@ -70,6 +70,7 @@ unit_tests = [
     ['recovery_cut_holders', files('test_recovery_cut_holders.c'), [fixture, engine_dep]],
     ['recovery_quarantined', files('test_recovery_quarantined.c'), [fixture, engine_dep]],
     ['instant', files('test_instant.c'), [base_dep]],
+    ['read_time_left', files('test_read_time_left.c'), [fixture, engine_dep]],
     ['refusals', files('test_refusals.c'), [fixture, engine_dep]],
     ['release_unanswered', files('test_release_unanswered.c'), [fixture, engine_dep]],
     ['engine_regressions', files('test_engine_regressions.c'), [fixture, engine_dep]],

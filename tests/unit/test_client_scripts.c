@@ -333,6 +333,7 @@ static void test_client_scripts_add_asks_first(void **state)
 		say(x, "PING");
 		turns(3);
 		assert_int_equal(op_on(key)->op.kind, OP_READ_QUORUM);
+		assert_true(op_on(key)->op.has_ttl); /* the longest time that a master keeps */
 		expect(x, "");
 		struct result left = {.kind = OP_READ_QUORUM,
 			.outcome = OUT_OK,

@@ -37,6 +37,20 @@ void read_start(struct engine *e, struct op *op)
 	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
 }
 
+/* Of the majority that has the version of @like. The shortest time all of them keep. The longest
+ * covers the last extension, which one of them has acknowledged. */
+static uint64_t remaining_ns(const struct engine *e, const struct op *op, const struct answer *like)
+{
+	uint64_t ns = like->remaining_ns;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
+		const struct answer *a = &op->answers[i];
+		if (op->verdicts[i] == VERDICT_LIVE && ballot_eq(a->uid, like->uid) &&
+			version_cmp(a->b, like->b) == 0 && (a->remaining_ns > ns) == op->has_ttl)
+			ns = a->remaining_ns;
+	}
+	return ns;
+}
+
 static void read_done(struct engine *e, struct op *op, const struct answer *a)
 {
 	round_rtt(e, op);
@@ -47,7 +61,7 @@ static void read_done(struct engine *e, struct op *op, const struct answer *a)
 		r->client = bytes_of(data == NULL ? NULL : data + a->value_bytes, a->name_bytes);
 		r->token = a->uid.n;
 		r->node = a->node;
-		r->remaining_ns = a->remaining_ns;
+		r->remaining_ns = remaining_ns(e, op, a);
 		r->held_ns = a->held_ns;
 	}
 	op_free(e, op);

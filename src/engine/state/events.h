@@ -59,7 +59,8 @@ enum op_kind {
 	OP_EXTEND,
 	OP_RELEASE,
 	OP_READ,        /* this node's copy */
-	OP_READ_QUORUM, /* also HOLDER QUORUM and CHECK: result has everything */
+	OP_READ_QUORUM, /* also HOLDER QUORUM and CHECK. has_ttl: the longest time left, to add to
+			 */
 	OP_WAITFOR,
 	OP_WAITRELEASE,
 	OP_LAG,     /* key: the probe key; value: anything; locks and releases it */
