@@ -117,6 +117,13 @@ static enum run release(struct request *rq, unsigned index)
 	return start(rq, index, &ev);
 }
 
+/* As PEXPIRE: a lease of one's own ends then, even if that is earlier. But a Redlock client goes on
+ * when most nodes have answered, and its last request may come after its next one. */
+static bool may_shorten(const struct request *rq, struct bytes key)
+{
+	return !is_redlock_key(rq->s, key);
+}
+
 static enum run lease(struct request *rq, unsigned index, enum op_kind kind, bool idempotent)
 {
 	struct event ev = {.type = EV_OP};
@@ -124,8 +131,7 @@ static enum run lease(struct request *rq, unsigned index, enum op_kind kind, boo
 		return RUN_DONE;
 	ev.op.kind = kind;
 	ev.op.has_ttl = true;
-	/* As PEXPIRE: a lease of one's own ends then, even if that is earlier. */
-	ev.op.exact = kind == OP_EXTEND || idempotent;
+	ev.op.exact = (kind == OP_EXTEND || idempotent) && may_shorten(rq, rq->argv[KEY]);
 	ev.op.new_value = rq->argv[VALUE];
 	ev.op.idempotent = idempotent;
 	return start(rq, index, &ev);
@@ -270,7 +276,7 @@ static enum run start_plan(struct request *rq, const struct script_plan *p, stru
 		   : p->verb == PLAN_EXTEND ? OP_EXTEND
 					    : OP_LOCK;
 	op->idempotent = p->verb == PLAN_TAKE || (p->verb != PLAN_EXTEND && redlock);
-	op->exact = p->exact && op->has_ttl;
+	op->exact = p->exact && op->has_ttl && may_shorten(rq, op->key);
 	return op_start(rq, ev, options);
 }
 

@@ -433,6 +433,21 @@ static void test_client_scripts_redlock_keys_are_idempotent(void **state)
 	}
 }
 
+/* Its client goes on after two answers of three. The danger: the third request comes late, and cuts
+ * an extension that the client has been told of since. */
+static void test_client_scripts_shorten_no_redlock_key(void **state)
+{
+	(void)state;
+	struct wire *x = dial(0);
+	w.defer = true;
+	w.sh[0].cfg.redlock_idempotent = "*";
+	say(x, "EVALSHA " NODE_LOCK " 1 a v 1000");
+	say(x, "EVALSHA " PY_REACQUIRE " 1 b v 1000");
+	turns(3);
+	assert_false(op_on("a")->op.exact);
+	assert_false(op_on("b")->op.exact);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 /* To understand a text takes as long as many commands. */
@@ -471,6 +486,7 @@ int main(void)
 		TEST(test_client_scripts_add_and_the_client_goes),
 		TEST(test_client_scripts_add_is_no_plain_line),
 		TEST(test_client_scripts_redlock_keys_are_idempotent),
+		TEST(test_client_scripts_shorten_no_redlock_key),
 		TEST(test_client_scripts_share_the_thread),
 	};
 	return cmocka_run_group_tests_name("client_scripts", tests, NULL, NULL);
