@@ -64,10 +64,14 @@ static bool is_shown(const struct follower *f, struct bytes value)
 	       (bytes == 0 || memcmp(value.p, f->value->data, bytes) == 0);
 }
 
+static bool has_ended(const struct follower *f, uint64_t token)
+{
+	return token == f->token && f->state == LOCKER_NONE;
+}
+
 static void is_held(struct follower *f, uint64_t token, struct bytes value)
 {
-	if (token < f->token ||
-		(token == f->token && (f->state == LOCKER_NONE || is_shown(f, value))))
+	if (token < f->token || (token == f->token && is_shown(f, value)))
 		return;
 	f->token = token;
 	set_state(f, LOCKER_OK, value);
@@ -91,7 +95,11 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 		return;
 	}
 	f->in_trouble = false;
-	if (news->state == NEWS_HELD) {
+	if (news->state == NEWS_HELD && has_ended(f, news->token)) {
+		/* Only one node's copy had run out: or this one has missed the release. */
+		f->node = BEHIND;
+		look_in(f, 0);
+	} else if (news->state == NEWS_HELD) {
 		is_held(f, news->token, news->value);
 	} else if (news->token >= f->token && news->token > 0) {
 		f->token = news->token;
@@ -125,7 +133,7 @@ static void majority_replied(
 		look_later(f);
 		return;
 	}
-	if (reply->outcome == LOCKER_OK)
+	if (reply->outcome == LOCKER_OK && (f->asked_free || !has_ended(f, reply->token)))
 		is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
 	if (f->node != BEHIND)
 		look_later(f);
@@ -160,6 +168,7 @@ static void look(struct locker_client *c, struct timer *t)
 			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
 	} else if (!f->asked) {
 		f->asked_token = f->token;
+		f->asked_free = f->state == LOCKER_NONE;
 		f->asked =
 			request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);
 		if (!f->asked)

@@ -18,6 +18,7 @@ struct follower {
 	struct request *watch; /* follows the key at a node */
 	struct request *asked; /* a majority, where that node seems to be behind */
 	uint64_t asked_token;
+	bool asked_free; /* the end of that lock had been reported by then */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
 	struct timer look;

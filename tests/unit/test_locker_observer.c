@@ -117,6 +117,23 @@ static void test_observer_asks_a_majority_now_and_then(void **state)
 	assert_seen(3, LOCKER_OK, "you");
 }
 
+/* The node was cut off for a lease, and its copy ran out. The danger: nobody, for the whole term.
+ */
+static void test_observer_finds_a_holder_again_that_its_node_had_lost(void **state)
+{
+	struct fake_command *watch = follow(0, GRANTED("you", "9"));
+
+	world_answer(&world, watch, ENDED("9"));
+	world_settle(&world);
+	assert_seen(2, LOCKER_NONE, "");
+	world_answer(&world, watch, GRANTED("you", "9"));
+	world_settle(&world);
+	assert_seen(2, LOCKER_NONE, ""); /* it may be a copy whose release was missed */
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), HOLDER("you", "9"));
+	world_settle(&world);
+	assert_seen(3, LOCKER_OK, "you");
+}
+
 static void test_observer_says_once_that_nobody_can_tell(void **state)
 {
 	follow(0, GRANTED("you", "9"));
@@ -166,6 +183,7 @@ int main(void)
 		WORLD(test_observer_reports_each_change),
 		WORLD(test_observer_asks_a_majority_before_it_says_nobody),
 		WORLD(test_observer_asks_a_majority_now_and_then),
+		WORLD(test_observer_finds_a_holder_again_that_its_node_had_lost),
 		WORLD(test_observer_says_once_that_nobody_can_tell),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
