@@ -24,8 +24,8 @@
 /* All in nanoseconds but wall. */
 struct clocks {
 	uint64_t slow;    /* adds up the smaller of the BOOTTIME and MONOTONIC_RAW deltas */
-	uint64_t fast;    /* adds up the larger */
-	uint64_t mclk;    /* BOOTTIME itself: message ages; comparable between threads of a node */
+	uint64_t fast;    /* adds up the larger, and all time in suspend */
+	uint64_t mclk;    /* BOOTTIME itself: comparable between the threads of a node */
 	uint64_t wall_us; /* microseconds since 1970; ballots only */
 };
 

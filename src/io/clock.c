@@ -51,14 +51,25 @@ static uint64_t bend(int64_t rate_ppm, uint64_t ns)
 	return ns + (uint64_t)(millions * rate_ppm + rest * rate_ppm / 1000000);
 }
 
+/* And the time in suspend, by which BOOTTIME is ahead of MONOTONIC. */
+static void read_both(struct io_clock *c, uint64_t *ret_boot, uint64_t *ret_raw)
+{
+	uint64_t raw = read_clock(CLOCK_MONOTONIC_RAW);
+	uint64_t awake = read_clock(CLOCK_MONOTONIC);
+	uint64_t boot = read_clock(CLOCK_BOOTTIME);
+	c->asleep_ns = bend(c->rate_ppm, boot > awake ? boot - awake : 0);
+	*ret_boot = bend(c->rate_ppm, boot);
+	*ret_raw = bend(c->rate_ppm, raw);
+}
+
 void io_clock_init(struct io_clock *c)
 {
 	*c = (struct io_clock){.rate_ppm = number_from("LOCKER_TEST_CLOCK_RATE_PPM", RATE_MAX_PPM)};
 	atomic_store_explicit(&wall_offset_us,
 		number_from("LOCKER_TEST_WALL_OFFSET_MS", OFFSET_MAX_MS) * 1000,
 		memory_order_relaxed);
-	c->boot_anchor = bend(c->rate_ppm, read_clock(CLOCK_BOOTTIME));
-	c->raw_anchor = bend(c->rate_ppm, read_clock(CLOCK_MONOTONIC_RAW));
+	read_both(c, &c->boot_anchor, &c->raw_anchor);
+	c->asleep_anchor = c->asleep_ns;
 	c->slow = c->fast = c->boot_anchor;
 }
 
@@ -88,15 +99,18 @@ void clock_advance(struct io_clock *c, uint64_t boot, uint64_t raw, struct clock
 	uint64_t by_boot = boot > c->boot_anchor ? boot - c->boot_anchor : 0;
 	uint64_t by_raw = raw > c->raw_anchor ? raw - c->raw_anchor : 0;
 	uint64_t least = by_boot < by_raw ? by_boot : by_raw;
-	uint64_t most = by_boot < by_raw ? by_raw : by_boot;
+	uint64_t asleep = c->asleep_ns > c->asleep_anchor ? c->asleep_ns - c->asleep_anchor : 0;
+	uint64_t most = by_boot < by_raw + asleep ? by_raw + asleep : by_boot;
 	ret->slow = c->slow + least;
-	ret->fast = c->fast + most;
+	/* A pause between two readings looks like a suspend, once. */
+	ret->fast = c->last_fast = c->fast + most > c->last_fast ? c->fast + most : c->last_fast;
 	ret->mclk = boot;
 	if (most >= ANCHOR_NS) {
 		c->slow = ret->slow;
 		c->fast = ret->fast;
 		c->boot_anchor = boot;
 		c->raw_anchor = raw;
+		c->asleep_anchor = c->asleep_ns;
 		if (c->view != NULL)
 			show(c);
 	}
@@ -127,8 +141,8 @@ uint64_t io_clock_slow_ns(struct io_clock_view *v)
 
 void io_clock_read(struct io_clock *c, struct clocks *ret)
 {
-	uint64_t boot = bend(c->rate_ppm, read_clock(CLOCK_BOOTTIME));
-	uint64_t raw = bend(c->rate_ppm, read_clock(CLOCK_MONOTONIC_RAW));
+	uint64_t boot, raw;
+	read_both(c, &boot, &raw);
 	clock_advance(c, boot, raw, ret);
 	ret->wall_us = io_wall_us();
 }

@@ -39,6 +39,8 @@ struct io_config {
  * success leaves it alone. */
 int io_new(const struct io_config *cfg, struct io **ret, char *why, size_t why_bytes);
 struct env *io_env(struct io *io);
+/* Read the clocks that the loop goes on with. */
+void io_read_clocks(struct io *io, struct clocks *ret);
 /* Run the loop with this handler until io_stop(). 0, or -errno when the ring died. */
 int io_run(struct io *io, const struct env_handler *handler);
 /* Ask the loop to end after this turn: open links are closed (handler.close is called for each;
@@ -75,9 +77,11 @@ struct io_clock_view {
 };
 struct io_clock {
 	uint64_t slow, fast; /* as of the anchor */
+	uint64_t last_fast;
 	uint64_t boot_anchor, raw_anchor;
-	int64_t rate_ppm;           /* test-only, 0 otherwise */
-	struct io_clock_view *view; /* NULL: nobody looks */
+	uint64_t asleep_ns, asleep_anchor; /* time in suspend: as read last, and at the anchor */
+	int64_t rate_ppm;                  /* test-only, 0 otherwise */
+	struct io_clock_view *view;        /* NULL: nobody looks */
 };
 void io_clock_init(struct io_clock *c);
 /* Read the clocks. Test-only: the environment variables LOCKER_TEST_CLOCK_RATE_PPM (signed, bends

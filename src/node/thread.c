@@ -229,10 +229,8 @@ static int make_shard(struct shard_thread *t, char *why, size_t why_bytes)
 			bytes >> 20, t->node->cfg.max_leases, strerror(error));
 		return -error;
 	}
-	struct io_clock clock;
 	struct clocks now;
-	io_clock_init(&clock);
-	io_clock_read(&clock, &now);
+	io_read_clocks(t->io, &now);
 	t->shard = shard_new(
 		&cfg, io_env(t->io), mailbox_of(t->node->mesh, t->index), &now, memory, bytes);
 	if (t->shard == NULL) {

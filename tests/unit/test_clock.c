@@ -42,6 +42,32 @@ static void test_clock_counts_a_suspend_as_fast_only(void **state)
 	assert_int_equal(now.fast, 10 * SECOND_NS + 100);
 }
 
+/* The danger: each clock has lost time for a reason of its own, and an old message looks young. */
+static void test_clock_counts_a_suspend_beside_a_slew(void **state)
+{
+	(void)state;
+	enum { AWAKE_NS = 4200, SLEWED_NS = 350, ASLEEP_NS = 400 };
+	struct io_clock c = anchored(0, 0, 0, 0);
+	struct clocks now;
+	c.asleep_ns = ASLEEP_NS;
+	clock_advance(&c, AWAKE_NS - SLEWED_NS + ASLEEP_NS, AWAKE_NS, &now);
+	assert_int_equal(now.fast, AWAKE_NS + ASLEEP_NS);
+	assert_int_equal(now.slow, AWAKE_NS);
+}
+
+/* The thread was held up between two readings, while the clock was slewed. */
+static void test_clock_does_not_go_back_after_a_seeming_suspend(void **state)
+{
+	(void)state;
+	struct io_clock c = anchored(0, 0, 0, 0);
+	struct clocks now;
+	c.asleep_ns = 13;
+	clock_advance(&c, 21, 20, &now);
+	c.asleep_ns = 0;
+	clock_advance(&c, 22, 32, &now);
+	assert_int_equal(now.fast, 33);
+}
+
 /* Between two anchors the jitter of reading counts once, not once per reading. */
 static void test_clock_does_not_add_up_jitter(void **state)
 {
@@ -164,6 +190,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_clock_takes_the_smaller_and_the_larger_delta),
 		cmocka_unit_test(test_clock_counts_a_suspend_as_fast_only),
+		cmocka_unit_test(test_clock_counts_a_suspend_beside_a_slew),
+		cmocka_unit_test(test_clock_does_not_go_back_after_a_seeming_suspend),
 		cmocka_unit_test(test_clock_does_not_add_up_jitter),
 		cmocka_unit_test(test_clock_survives_a_step_back),
 		cmocka_unit_test(test_clock_never_goes_back),
