@@ -402,7 +402,9 @@ LOCKER_API enum locker_outcome locker_extend_async(
  * and its end are the same. LOCKER_UNKNOWN: may or may not have taken effect; the lock is held
  * under the one value or the other, and whatever is done with it next finds out first. After
  * LOCKER_LOST, LOCKER_NOTOWNER and LOCKER_NOTFOUND the lock is gone, after all others its value is
- * as before. The next locker_acquire() begins with the value of the options again. */
+ * as before. The next locker_acquire() begins with the value of the options again.
+ * After an update with more than one attempt, do not go back to the value before it: the first
+ * attempt may still arrive, and the lock is gone then. */
 LOCKER_API enum locker_outcome locker_update(
 	struct locker_lock *lock, struct locker_bytes value, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_update_async(

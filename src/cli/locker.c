@@ -143,6 +143,11 @@ static int run(const struct options *o, const struct request *request)
 		return failure;
 	ask(client, &request->words, &reply);
 	int status = report(o, request->command, &reply);
+	if (request->command->gives_up && reply.answer->unsure && !request->has_token)
+		(void)fputs(
+			"locker: a try whose outcome is not known may still release a lock with "
+			"this value: take the next one with another value\n",
+			stderr);
 	reply_free(&reply);
 	(void)locker_client_free(client);
 	return status;

@@ -376,6 +376,7 @@ static int add_option(struct request *r, struct tail *tail, size_t n, char **wor
 		return -1;
 	}
 	tail->seen[k] = true;
+	r->has_token |= c->options[k].kind == WORD_TOKEN;
 	tail->argv[tail->argc++] = locker_text(c->options[k].verb);
 	if (c->options[k].makes_safe)
 		r->words.repeat = LOCKER_REPEAT_SAFE;

@@ -42,6 +42,7 @@ struct request {
 	const struct command *command;
 	struct locker_words words; /* at: argv */
 	struct locker_bytes argv[ARGS_MAX];
+	bool has_token;
 	size_t n_numbers;
 	char numbers[COMMAND_WORDS_MAX + COMMAND_OPTIONS_MAX][24]; /* times, in milliseconds */
 };

@@ -359,7 +359,7 @@ class Pages(Impostor):
 
 
 class Minority(Impostor):
-    """A node that has lost the others, and says so."""
+    """A node that has lost the others, and says so; without a reply it hangs up."""
 
     def serve(self, sock):
         requests = Client.__new__(Client)
@@ -368,6 +368,8 @@ class Minority(Impostor):
             while True:
                 word = requests.read()[0]
                 self.wishes.append(word)
+                if word not in GREETING and self.reply is None:
+                    sock.close()
                 sock.sendall(GREETING.get(word) or self.encode(self.reply))
         except (Closed, OSError):
             pass
@@ -403,6 +405,14 @@ class NextNode(ClusterCase):
             nodes = f"{first.address},{self.cluster.addresses()}"
             status, out, _ = locker("--json", "release", self.key, "me", nodes=nodes)
         self.assertEqual((status, json.loads(out)["outcome"]), (UNSURE, "unknown"))
+
+    def test_a_release_without_an_answer_may_take_the_next_lock(self):
+        self.assertEqual(locker("lock", self.key, "me", "20s", nodes=self.cluster.addresses())[0], DONE)
+        for more, wanted in (((), (DONE, True)), ((), (UNSURE, True)), (("--token", 1), (UNSURE, False))):
+            with Minority(None) as first:
+                nodes = f"{first.address},{self.cluster.addresses()}"
+                status, _, err = locker("release", self.key, "me", *more, nodes=nodes)
+            self.assertEqual((status, b"with another value" in err), wanted)
 
     def test_what_is_left_after_a_wait(self):
         with self.cluster[1].client() as client:
