@@ -389,9 +389,12 @@ void config_help(FILE *out)
 		"must be unique.\n"
 		"--ephemeral keeps nothing on disk. After a majority has lost its memory, "
 		"tokens keep rising\n"
-		"only if the wall clocks did not go back, and a --new-cluster given to a node "
-		"that has been in\n"
-		"use can grant a lock twice: nothing but its peers' memory stops it.\n"
+		"only if the wall clocks agree and did not go back. A lock can be granted twice by "
+		"a "
+		"--new-cluster\n"
+		"given to a node that has been in use, or by a restart under the old id after the "
+		"members have\n"
+		"changed: nothing but its peers' memory stops that.\n"
 		"Exit status: 0 stopped by a signal, 1 cannot run, 2 usage.\n",
 		out);
 }

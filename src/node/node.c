@@ -223,6 +223,7 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 			return r;
 	} else {
 		config_first(c, c->peer_listen, m);
+		n->self.from_options = true;
 	}
 	bool master = membership_role(m, n->self.node) == ROLE_MASTER;
 	bool alone = master && m->n_masters == 1;
@@ -236,7 +237,8 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 		return fail(-ENOENT, why, why_bytes,
 			"%s is not there, and a cluster of this node alone has nobody to ask what "
 			"was in it. If it has never run, say --new-cluster. If nodes were added to "
-			"it since, name one of them: --join HOST:PORT. If it was alone, wait for "
+			"it since, name one that knows the present members: --join HOST:PORT. If "
+			"it was alone, wait for "
 			"its longest lease (--max-lease), then say --new-cluster",
 			n->file.path);
 	if (n->has_file && master && !n->self.first_boot)

@@ -29,7 +29,8 @@ struct identity {
 	 * machine may have moved, and an option or a file may not know it yet. */
 	unsigned n_hints;
 	struct member hints[MASTERS_MAX];
-	bool moved; /* this node has another address than at its last start */
+	bool from_options; /* it has started without a file, by the first configuration */
+	bool moved;        /* this node has another address than at its last start */
 	/* By node id: who is linked now, and by which links. */
 	struct {
 		uint64_t inc;

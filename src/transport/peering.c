@@ -253,7 +253,27 @@ static void greet(struct peering *p, struct conn *c, const struct target *t)
 		handshake_offer(p->self, c->link, peering_mclk(p), &h);
 	if (t->tells)
 		h.config = (struct membership){0}; /* no link is wanted */
+	/* The first configuration every node has from its own options, which may name the others by
+	 * addresses of their own: there only a move is told. */
+	if (t->tells && !p->self->moved && p->self->config.epoch == 1)
+		h.peer_addr[0] = '\0';
 	exchange_offer(c, &h);
+}
+
+/* The answer to a hello that wanted no link. Nobody dials a node that was removed. */
+static void take_told(struct peering *p, struct conn *c, struct target *t)
+{
+	char why[200] = "";
+	bool plain = t->plain;
+	bool newer = handshake_newer(p->self, &c->theirs) &&
+		     handshake_check(p->self, &c->theirs, c->node, exchange_proven(c), why,
+			     sizeof why) == 0;
+	const struct membership theirs = c->theirs.config;
+	t->dials[0].backoff_ms = PEERING_BACKOFF_MAX_MS;
+	exchange_end(p, c);
+	t->plain = plain;
+	if (newer)
+		p->hooks.learn(p->hooks.arg, &theirs);
 }
 
 static void work_out(struct peering *p, struct conn *c)
@@ -282,10 +302,7 @@ static void work_out(struct peering *p, struct conn *c)
 		return;
 	}
 	if (t->tells) {
-		bool plain = t->plain;
-		t->dials[0].backoff_ms = PEERING_BACKOFF_MAX_MS;
-		exchange_end(p, c);
-		t->plain = plain;
+		take_told(p, c, t);
 		return;
 	}
 	char why[200] = "";

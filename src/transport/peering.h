@@ -2,11 +2,11 @@
  * dialling with back-off, handshakes.
  *
  * Who dials: a member (master or replica) every member with a lower id, a node that is none every
- * member; one link per pair of threads, min(threads here, threads there). A handshake has 5 s; at
- * most 128 are unfinished; of those that came in the oldest makes room, of the address that has
- * most. With TLS, links and
- * hellos go through it; a link takes its struct tls along.
- * Owner: the control thread. */
+ * member; one link per pair of threads, min(threads here, threads there). A member that a higher id
+ * does not dial exchanges hellos with it, and so hears of later configurations. A handshake has 5
+ * s; at most 128 are unfinished; of those that came in the oldest makes room, of the address that
+ * has most. With TLS, links and hellos go through it; a link takes its struct tls along. Owner: the
+ * control thread. */
 #pragma once
 
 #include <poll.h>

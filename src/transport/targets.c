@@ -70,18 +70,12 @@ void target_say_absent(struct target *t, const char *why)
 	log_info("node %u at %s cannot be reached: %s; trying on", t->node, target_address(t), why);
 }
 
+/* Members with greater ids dial this one. If they do not, it tells them where it is, and hears
+ * whether it is a member still. */
 static bool to_be_dialled(const struct identity *self, uint8_t node)
 {
 	bool member = membership_role(&self->config, self->node) != ROLE_NONE;
 	return node != self->node && (!member || node < self->node);
-}
-
-/* Members with greater ids dial this one. The first configuration every node has from its own
- * options, which may name the others by addresses of their own: there only a move is told. */
-static bool to_be_told(const struct identity *self, uint8_t node)
-{
-	return node != self->node && !to_be_dialled(self, node) &&
-	       (self->moved || self->config.epoch > 1);
 }
 
 static void set_hint(const struct identity *self, struct target *t)
@@ -101,7 +95,9 @@ static void target_init(const struct peering *p, struct target *t, const struct 
 	memcpy(t->addr, m->addr, sizeof t->addr);
 	set_hint(p->self, t);
 	t->tells = !to_be_dialled(p->self, m->id);
-	if (t->tells) /* it is given time to dial */
+	/* It is given time to dial, unless this node could vote by an old configuration meanwhile.
+	 */
+	if (t->tells && !(p->self->from_options && p->self->config.epoch == 1))
 		t->dials[0].next_at = peering_mclk(p) + 2 * MS * PEERING_BACKOFF_MAX_MS;
 	for (unsigned k = 0; k < THREADS_MAX; k++) {
 		if ((p->self->live[m->id].links >> k & 1) == 0)
@@ -115,8 +111,7 @@ static void target_init(const struct peering *p, struct target *t, const struct 
 static bool is_wanted(const struct peering *p, const struct target *t)
 {
 	bool dialled = to_be_dialled(p->self, t->node);
-	return membership_find(&p->self->config, t->node) != NULL && t->tells == !dialled &&
-	       (dialled || to_be_told(p->self, t->node));
+	return membership_find(&p->self->config, t->node) != NULL && t->tells == !dialled;
 }
 
 bool target_stays(const struct peering *p, const struct target *t)
@@ -147,8 +142,7 @@ static void add_targets(struct peering *p, const struct member *members, unsigne
 {
 	for (unsigned i = 0; i < n; i++) {
 		uint8_t node = members[i].id;
-		bool wanted = to_be_dialled(p->self, node) || to_be_told(p->self, node);
-		if (!wanted || target_of(p, node) != NULL)
+		if (node == p->self->node || target_of(p, node) != NULL)
 			continue;
 		CHECK(p->n_targets < PEERING_TARGETS_MAX);
 		target_init(p, &p->targets[p->n_targets++], &members[i]);

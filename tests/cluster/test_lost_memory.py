@@ -46,6 +46,18 @@ class LostMemory(TestCase):
     def test_an_old_file_and_a_removal_missed(self):
         self.missed_its_removal(lost=False)
 
+    def test_a_removed_master_that_nobody_dials(self):
+        """The danger: it starts with its options again, and with another such node it is a second cluster."""
+        cluster = self.cluster_of(3, max_lease=2000)
+        one = cluster[1]
+        self.assertEqual(cluster.set_nodes_at_last((2, 3)), b"OK")
+        one.kill()
+        shutil.rmtree(one.state_dir)
+        one.spawn(new_cluster=False)
+        eventually(lambda: "this node is a master no more" in one.log(), "it learns of its removal", 20)
+        self.assertNotIn("active: this node votes", one.log())
+        cluster.close()
+
     def test_a_cluster_that_began_with_one_node(self):
         cluster = self.cluster_of(1)
         one, two, three = cluster[1], cluster.add_node(), cluster.add_node()
