@@ -99,6 +99,28 @@ static void test_promise_is_passed_on_once_and_soon(void **state)
 	}
 }
 
+/* The danger: a vote goes from master to master, and arrives when its tombstone is gone. */
+static void test_promise_is_not_passed_on_again_after_its_confirm(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(5, NULL);
+	struct msg m = {.type = MSG_TRYLOCK,
+		.key = bytes_str("k"),
+		.uid = {.n = f->wall_us, .cid = 7},
+		.lease_ms = 20000,
+		.node = 1,
+		.flags = MSG_HAS_VALUE,
+		.value = bytes_str("x")};
+	fixture_run_ms(f, 1000);
+	fixture_msg(f, 2, 3, m);
+	fixture_msg(f, 1, 3, (struct msg){.type = MSG_CONFIRM, .key = m.key, .uid = m.uid});
+	fixture_assert_copy(f, 3, "k", "x");
+	fixture_crash(f, 1);
+	fixture_run_ms(f, 600);
+	assert_int_equal(promises(f, 4) + promises(f, 5), 0);
+	fixture_free(f);
+}
+
 /* A master votes, and its machine is suspended until the lock has ended long ago. The clock that
  * tells the age of the vote stands still meanwhile, but the links break. */
 static void test_promise_is_not_passed_on_after_a_suspend(void **state)
@@ -415,6 +437,7 @@ int main(void)
 		cmocka_unit_test(test_promise_of_a_minority_dissolves),
 		cmocka_unit_test(test_promise_is_passed_on_when_its_coordinator_dies),
 		cmocka_unit_test(test_promise_is_passed_on_once_and_soon),
+		cmocka_unit_test(test_promise_is_not_passed_on_again_after_its_confirm),
 		cmocka_unit_test(test_promise_is_not_passed_on_after_a_suspend),
 		cmocka_unit_test(test_promise_waits_for_the_restarted_master),
 		cmocka_unit_test(test_promise_of_a_majority_ends_with_its_lease),

@@ -146,7 +146,7 @@ void promise_pass_on(struct engine *e, uint32_t ref)
 	const struct lease *l = lease_at(e, ref);
 	bool late = lease_held_ns(l, &e->now) > e->attempt_ns / 2;
 	bool written = !lease_has_first_value(e, l); /* a TRYLOCK carries the first value */
-	if (!lease_is_live(l) || (l->flags & LEASE_ASKED) || late || written ||
+	if (!lease_is_live(l) || (l->flags & (LEASE_PASSED | LEASE_ASKED)) || late || written ||
 		!has_lost_coordinator(e, l))
 		return;
 	uint64_t hash = hash_bytes(lease_key(l)),

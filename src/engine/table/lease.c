@@ -151,8 +151,8 @@ uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 	memcpy(l->data, m->key.p, m->key.len);
 	if (m->value.len > 0)
 		memcpy(l->data + m->key.len, m->value.p, m->value.len);
-	if (m->req == 0) /* passed on: promise.c */
-		l->flags |= LEASE_ASKED;
+	if (m->req == 0)
+		l->flags |= LEASE_PASSED | LEASE_ASKED;
 	count_lease(e, l, 1);
 	e->table.voted_ns = e->now.slow_ns;
 	/* Is its coordinator still there then? The wheel is re-armed lazily to the end. */
