@@ -80,6 +80,15 @@ static bool take_numkeys(struct request *rq, int64_t *ret)
 	return false;
 }
 
+static enum run refuse_keys(struct request *rq, int64_t keys)
+{
+	resp_error(rq->out,
+		"ERR this script is answered for one key, not for %lld: locks of several keys are "
+		"not taken or given back in one step here",
+		(long long)keys);
+	return RUN_DONE;
+}
+
 /* script numkeys key arg ...: one key, and at least as many arguments as it uses. */
 static bool take_counts(struct request *rq, const struct script *script)
 {
@@ -87,10 +96,7 @@ static bool take_counts(struct request *rq, const struct script *script)
 	if (!take_numkeys(rq, &keys))
 		return false;
 	if (keys != 1)
-		resp_error(rq->out,
-			"ERR this script is answered for one key, not for %lld: locks of several "
-			"keys are not taken or given back in one step here",
-			(long long)keys);
+		(void)refuse_keys(rq, keys);
 	else if (rq->argc - 4 < script->args)
 		resp_error(rq->out, "ERR this script needs %u arguments behind its key, not %u",
 			script->args, rq->argc - 4);
@@ -280,7 +286,8 @@ static enum run start_plan(struct request *rq, const struct script_plan *p, stru
 	return op_start(rq, ev, options);
 }
 
-static enum run run_text(struct request *rq, struct bytes text, bool read_only)
+static enum run run_text(
+	struct request *rq, const uint8_t digest[SHA1_BYTES], struct bytes text, bool read_only)
 {
 	struct event ev = {.type = EV_OP};
 	struct script_plan p;
@@ -288,6 +295,8 @@ static enum run run_text(struct request *rq, struct bytes text, bool read_only)
 	rq->c->turn_commands += TEXT_COMMANDS;
 	if (!take_numkeys(rq, &keys))
 		return RUN_DONE;
+	if (keys != 1 && script_is_of_one_key(digest))
+		return refuse_keys(rq, keys);
 	struct plan_input in = {.text = text,
 		.keys = rq->argv + KEY,
 		.argv = rq->argv + KEY + keys,
@@ -323,11 +332,11 @@ static enum run eval(struct request *rq, bool read_only)
 		return read_only ? refuse_read_only(rq) : run_script(rq, (unsigned)script);
 	struct bytes text = script_text(digest);
 	if (text.p != NULL)
-		return run_text(rq, text, read_only);
+		return run_text(rq, digest, text, read_only);
 	/* EVALSHA may follow. Where there is no room, the client sends EVAL again. */
 	if (script_is_understood(rq->argv[1], &why))
 		(void)script_keep(digest, rq->argv[1]);
-	return run_text(rq, rq->argv[1], read_only);
+	return run_text(rq, digest, rq->argv[1], read_only);
 }
 
 enum run eval_command(struct request *rq)
@@ -342,11 +351,14 @@ enum run eval_ro_command(struct request *rq)
 
 static enum run evalsha(struct request *rq, bool read_only)
 {
-	int script = find_digest(rq->argv[1]);
+	uint8_t digest[SHA1_BYTES];
+	if (!take_hex(rq->argv[1], digest))
+		return no_script(rq);
+	int script = script_by_digest(digest);
 	if (script >= 0)
 		return read_only ? refuse_read_only(rq) : run_script(rq, (unsigned)script);
-	struct bytes text = find_text(rq->argv[1]);
-	return text.p != NULL ? run_text(rq, text, read_only) : no_script(rq);
+	struct bytes text = script_text(digest);
+	return text.p != NULL ? run_text(rq, digest, text, read_only) : no_script(rq);
 }
 
 enum run evalsha_command(struct request *rq)

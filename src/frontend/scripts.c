@@ -2,6 +2,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -250,12 +251,24 @@ int script_by_digest(const uint8_t digest[SHA1_BYTES])
 	return -1;
 }
 
-struct bytes script_text(const uint8_t digest[SHA1_BYTES])
+static const char *stand_in(const uint8_t digest[SHA1_BYTES])
 {
 	for (size_t i = 0; i < sizeof by_text / sizeof by_text[0]; i++)
 		if (is_digest(by_text[i].hex, digest))
-			return bytes_str(by_text[i].text);
-	return kept_find(digest);
+			return by_text[i].text;
+	return NULL;
+}
+
+struct bytes script_text(const uint8_t digest[SHA1_BYTES])
+{
+	const char *text = stand_in(digest);
+	return text != NULL ? bytes_str(text) : kept_find(digest);
+}
+
+bool script_is_of_one_key(const uint8_t digest[SHA1_BYTES])
+{
+	const char *text = stand_in(digest);
+	return text != NULL && strstr(text, "KEYS[2]") == NULL;
 }
 
 bool script_reply(unsigned index, enum outcome outcome, const char **ret)

@@ -37,6 +37,8 @@ void script_digest(struct bytes text, uint8_t ret[SHA1_BYTES]);
 int script_by_digest(const uint8_t digest[SHA1_BYTES]);
 /* A text that means what the one with this digest does, or {0}: not known. */
 struct bytes script_text(const uint8_t digest[SHA1_BYTES]);
+/* That text looks at the first key only, where the library's own may lock all that it is given. */
+bool script_is_of_one_key(const uint8_t digest[SHA1_BYTES]);
 /* Keep a text for EVALSHA; false: there is no room. */
 bool script_keep(const uint8_t digest[SHA1_BYTES], struct bytes text);
 /* The reply (NULL: null) to an outcome; false: it is an error. */

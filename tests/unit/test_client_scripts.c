@@ -125,6 +125,10 @@ static void test_client_scripts_bad_arguments(void **state)
 		{"EVALSHA " PY_RELEASE " 3 k v", "-ERR Number of keys can't be greater"},
 		{"EVALSHA " PY_RELEASE " 0", "-ERR this script is answered for one key, not for 0"},
 		{"EVALSHA " PY_RELEASE " 2 k v", "-ERR this script is answered for one key"},
+		/* ObtainMulti of bsm/redislock. The danger: OK, and only the first key is locked.
+		 */
+		{"EVALSHA eb0c00d98f6f33b4262419a509002884540f30be 2 a b v 1 1000",
+			"-ERR this script is answered for one key, not for 2"},
 		{"EVALSHA " PY_RELEASE " 1 k", "-ERR this script needs 1 arguments"},
 		{"EVALSHA " PY_REACQUIRE " 1 k v", "-ERR this script needs 2 arguments"},
 		{"EVALSHA " PY_EXTEND " 1 k v 1000", "-ERR this script needs 3 arguments"},
