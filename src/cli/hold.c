@@ -202,10 +202,11 @@ static int start_child(struct hold *h)
 	return r;
 }
 
-/* The lease was extended since the guard was told its end. */
+/* The lease was extended since the guard was told its end. After that end it is too late. */
 static void tell_guard(struct hold *h)
 {
-	if (lease_left_ns(&h->holder.lease) <= lease_left_ns(&h->told) + NEWS_NS)
+	if (lease_left_ns(&h->holder.lease) <= lease_left_ns(&h->told) + NEWS_NS ||
+		lease_left_ns(&h->told) <= h->margin_ns)
 		return;
 	h->told = h->holder.lease;
 	child_run_until(&h->child, h->told.since, h->told.valid_ns - h->margin_ns);
@@ -226,7 +227,7 @@ static void lose(struct hold *h)
 /* What the state of the lock asks for. Returns when to look again. */
 static int64_t watch_lease(struct hold *h)
 {
-	int64_t left_ns = lease_left_ns(&h->holder.lease) - h->margin_ns;
+	int64_t left_ns = lease_left_ns(&h->told) - h->margin_ns;
 
 	if (h->holder.state == HOLDER_LOST || left_ns <= 0) {
 		if (h->phase != PHASE_KILLED)

@@ -519,6 +519,19 @@ class Signals(Runs, ClusterCase):
         process.send_signal(signal.SIGCONT)
         self.assertRun(self.end(process), LOST)
 
+    def test_parent_stopped_before_the_guard_hears_of_an_extension(self):
+        """The guard kills the command while the lease still lasts. That is no status of the command's."""
+        diary = Diary(self)
+        process = self.spawn("run", self.key, "--ttl", "6s", "--kill-grace", "100ms", "--",
+                             *diary.command(60, "stay"))
+        worker = diary.wait_start()[0][2]
+        time.sleep(2.3)
+        process.send_signal(signal.SIGSTOP)
+        self.addCleanup(process.send_signal, signal.SIGCONT)
+        eventually(lambda: not exists(worker), "the guard has killed it")
+        process.send_signal(signal.SIGCONT)
+        self.assertRun(self.end(process), LOST)
+
     def test_ctrl_c_and_ctrl_z_on_a_terminal(self):
         """The command reads the terminal; Ctrl-Z stops the job, for its shell to go on with; Ctrl-C
         ends it."""
