@@ -19,7 +19,7 @@ PROGRAMS, TURNS = 3, 20
 class Embedded(unittest.TestCase):
     def start(self, number, masters, said, heard):
         program = subprocess.Popen(
-            [os.path.join(EXAMPLES, "embedded"), str(number), masters, str(TURNS)],
+            [os.path.join(EXAMPLES, "embedded"), str(number), masters, str(TURNS), "new-cluster"],
             stdin=subprocess.PIPE, stdout=said, stderr=heard)
         self.addCleanup(program.wait)
         self.addCleanup(program.kill)
@@ -68,7 +68,7 @@ class Embedded(unittest.TestCase):
                              {f"program {n + 1}" for n in range(PROGRAMS)})
 
     def test_no_input_at_all(self):
-        done = subprocess.run([os.path.join(EXAMPLES, "embedded"), "1", f"1={free_address()}", "1"],
+        done = subprocess.run([os.path.join(EXAMPLES, "embedded"), "1", f"1={free_address()}", "1", "new-cluster"],
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=60,
                               check=False)
         self.assertEqual((done.returncode, done.stdout), (0, b"ready\n"))

@@ -1,10 +1,12 @@
 /* A program that is a node of its own lock service: its copies take turns at some work, and each
- * knows who is at it without asking anybody. usage: embedded ID MASTERS TURNS        (MASTERS as
- * lockerd has it: 1=HOST:PORT,2=HOST:PORT,...) Begins at a line of input, and ends when there is no
- * more: the others need its vote until then. */
+ * knows who is at it without asking anybody. usage: embedded ID MASTERS TURNS [new-cluster]
+ * MASTERS is as lockerd has it: 1=HOST:PORT,2=HOST:PORT,... Say new-cluster at the very first start
+ * only. It begins at a line of input, and ends when there is no more: the others need its vote
+ * until then. */
 #include <locker/node.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 enum { TTL_MS = 30000, WAIT_MS = 60000, STEP_MS = 10 };
@@ -111,14 +113,15 @@ int main(int argc, char **argv)
 	struct locker_node_options options = {.config = config, .on_log = log_line};
 	struct locker_node *node;
 
-	if (argc != 4) {
-		fprintf(stderr, "usage: embedded ID MASTERS TURNS\n");
+	bool first = argc == 5 && strcmp(argv[4], "new-cluster") == 0;
+	if (argc != 4 && !first) {
+		fprintf(stderr, "usage: embedded ID MASTERS TURNS [new-cluster]\n");
 		return 2;
 	}
-	/* Of a service that may forget all when all of its programs end. */
+	/* With new-cluster a node votes at once. After a restart that could grant a lock twice. */
 	snprintf(config, sizeof config,
-		"id %s\nmasters %s\nlisten none\nephemeral\nnew-cluster\nlog-level warn\n", argv[1],
-		argv[2]);
+		"id %s\nmasters %s\nlisten none\nephemeral\nlog-level warn\n%s", argv[1], argv[2],
+		first ? "new-cluster\n" : "");
 	snprintf(name, sizeof name, "program %s", argv[1]);
 	options.context = argv[1];
 	setvbuf(stdout, NULL, _IOLBF, 0);
