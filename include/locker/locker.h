@@ -228,8 +228,9 @@ struct locker_command {
 
 struct locker_reply {
 	enum locker_outcome outcome;
-	unsigned attempts; /* how often it was sent. LOCKER_NOTFOUND of a RELEASE that was sent more
-			    * than once: one whose answer was lost may have done it */
+	unsigned attempts; /* how often it was sent. LOCKER_NOTFOUND or LOCKER_NOTOWNER of a RELEASE
+			      that was sent more than once: one whose answer was lost may have done
+			      it */
 	char message[256]; /* of the node, or what failed at which; "" where all is said */
 	uint64_t token;
 	int64_t valid_ms;     /* LOCK, UPDATE, EXTEND: surely ours that long after sending */
@@ -505,7 +506,9 @@ LOCKER_API void locker_election_free(struct locker_election *election);
 LOCKER_API enum locker_outcome locker_election_campaign(struct locker_election *election);
 
 /* Stop leading or campaigning. From the call on locker_election_valid() is false; that is sent to
- * the nodes and not waited for, and not called back. LOCKER_LOST: does neither. */
+ * the nodes and not waited for, and not called back. A LOCKER_ELECTED that another thread is about
+ * to deliver may still come: lead only while locker_election_valid() says so. LOCKER_LOST: does
+ * neither. */
 LOCKER_API enum locker_outcome locker_election_resign(struct locker_election *election);
 
 /* Do we lead now? As locker_lock_valid(). */
