@@ -565,15 +565,12 @@ static void outlast(struct engine *e, uint64_t hash, uint32_t ref, uint64_t rema
 	if (end_ns <= l->end_ns)
 		return;
 	bool over = e->now.slow_ns >= l->end_ns;
-	l->end_ns = end_ns;
-	if (over) {
-		lease_rearm(e, ref); /* lease_due() has put it off */
-		key_changed(e, lease_key(l));
-	}
-	if (!lease_is_visible(l))
+	lease_take_end(e, l, end_ns);
+	if (!over)
 		return;
-	log_visible_change(e, l);
-	if (over)
+	lease_rearm(e, ref); /* lease_due() has put it off */
+	key_changed(e, lease_key(l));
+	if (lease_is_visible(l))
 		key_held(e, hash, lease_key(l));
 }
 
