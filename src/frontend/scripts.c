@@ -229,7 +229,7 @@ static uint8_t hex_digit(char ch)
 
 static bool is_digest(const char *hex, const uint8_t digest[SHA1_BYTES])
 {
-	for (unsigned i = 0; i < SHA1_BYTES; i++)
+	for (size_t i = 0; i < SHA1_BYTES; i++)
 		if (digest[i] != (hex_digit(hex[2 * i]) << 4 | hex_digit(hex[2 * i + 1])))
 			return false;
 	return true;

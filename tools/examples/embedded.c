@@ -22,7 +22,7 @@ static void pause_ms(int ms)
 
 static void log_line(void *context, enum locker_node_level level, const char *message)
 {
-	fprintf(stderr, "node %s: %s\n", (const char *)context, message);
+	(void)fprintf(stderr, "node %s: %s\n", (const char *)context, message);
 }
 
 /* What this node knows of the lock: no message, so it may be asked in every step. */
@@ -71,7 +71,7 @@ static int take_turn(struct locker_node *node, const char *name)
 	struct locker_reply reply;
 
 	if (insist(node, &lock, &reply) != LOCKER_OK) {
-		fprintf(stderr, "not taken: %s: %s\n", locker_outcome_word(reply.outcome),
+		(void)fprintf(stderr, "not taken: %s: %s\n", locker_outcome_word(reply.outcome),
 			reply.message);
 		return 1;
 	}
@@ -91,7 +91,7 @@ static int run(struct locker_node *node, const char *name, long turns)
 	int status = 0;
 
 	if (locker_node_start(node, why, sizeof why) != LOCKER_OK) {
-		fprintf(stderr, "%s\n", why);
+		(void)fprintf(stderr, "%s\n", why);
 		return 1;
 	}
 	while (!locker_node_ready(node))
@@ -115,18 +115,18 @@ int main(int argc, char **argv)
 
 	bool first = argc == 5 && strcmp(argv[4], "new-cluster") == 0;
 	if (argc != 4 && !first) {
-		fprintf(stderr, "usage: embedded ID MASTERS TURNS [new-cluster]\n");
+		(void)fprintf(stderr, "usage: embedded ID MASTERS TURNS [new-cluster]\n");
 		return 2;
 	}
 	/* With new-cluster a node votes at once. After a restart that could grant a lock twice. */
-	snprintf(config, sizeof config,
+	(void)snprintf(config, sizeof config,
 		"id %s\nmasters %s\nlisten none\nephemeral\nlog-level warn\n%s", argv[1], argv[2],
 		first ? "new-cluster\n" : "");
-	snprintf(name, sizeof name, "program %s", argv[1]);
+	(void)snprintf(name, sizeof name, "program %s", argv[1]);
 	options.context = argv[1];
-	setvbuf(stdout, NULL, _IOLBF, 0);
+	(void)setvbuf(stdout, NULL, _IOLBF, 0);
 	if (locker_node_new(&options, &node, why, sizeof why) != LOCKER_OK) {
-		fprintf(stderr, "%s\n", why);
+		(void)fprintf(stderr, "%s\n", why);
 		return 2;
 	}
 	int status = run(node, name, atol(argv[3]));
