@@ -1,5 +1,5 @@
 # The links of a shard know no socket: the simulator has them, too.
-links_sources = files('peers.c', 'peers_frames.c', 'peers_in.c')
+links_sources = files('peers.c', 'peers_frames.c', 'peers_in.c', 'peers_missed.c')
 links_lib = static_library('links', links_sources, include_directories: inc, dependencies: [shard_state_dep])
 links_dep = declare_dependency(link_with: links_lib, dependencies: [shard_state_dep], include_directories: inc)
 

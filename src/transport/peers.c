@@ -133,6 +133,8 @@ void peers_epoch_told(struct shard *s, const struct mail_peer_epoch *told)
 	struct peer *peer = peer_get_logged(s, told->node);
 	if (peer == NULL)
 		return;
+	if (peer->epoch != told->epoch && peer->epoch_inc == told->inc)
+		peer->epoch_moved_at = s->now.mclk;
 	peer->epoch = told->epoch;
 	peer->epoch_inc = told->inc;
 	peer_review(s, told->node);
@@ -149,9 +151,13 @@ void peers_close_frames(struct shard *s)
 
 void peers_config_changed(struct shard *s)
 {
-	for (unsigned node = 1; node <= NODE_ID_MAX; node++)
-		if (s->peers->peer[node] != NULL)
-			peer_review(s, (uint8_t)node);
+	for (unsigned node = 1; node <= NODE_ID_MAX; node++) {
+		struct peer *peer = s->peers->peer[node];
+		if (peer == NULL)
+			continue;
+		peer->epoch_moved_at = s->now.mclk;
+		peer_review(s, (uint8_t)node);
+	}
 }
 
 static uint8_t state_now(const struct shard *s, const struct peer *peer)
@@ -183,19 +189,6 @@ static void tell_threads(
 			memcpy(mailbox_put(s->mail, i, MAIL_PEER_LINK, sizeof news), &news,
 				sizeof news);
 	route_set(s, &news);
-}
-
-void tell_missed(struct shard *s, const struct peer_link *pl)
-{
-	struct mail_peer_link news = {
-		.inc = pl->inc, .index = pl->index, .node = pl->node, .news = NEWS_MISSED};
-	for (unsigned i = 0; i < s->cfg.threads; i++)
-		if (i != s->cfg.index)
-			memcpy(mailbox_put(s->mail, i, MAIL_PEER_LINK, sizeof news), &news,
-				sizeof news);
-	log_info("peer %u: link %u is heard again, looking for what was missed", pl->node,
-		pl->index);
-	shard_step(s, &(struct event){.type = EV_MISSED});
 }
 
 void tell_control(
@@ -362,6 +355,7 @@ static void peer_in_mail(struct shard *s, unsigned from, const uint8_t *body, si
 		s->now.mclk > head.born_mclk && s->now.mclk - head.born_mclk > s->peers->age_max_ns;
 	if (old) {
 		peer->count.msgs_dropped++;
+		missed_in_mail(s, from, &head);
 		return;
 	}
 	if (msg_decode(p, len, &m.msg, &used) != 0 || used != len) {
@@ -465,13 +459,17 @@ static void peer_link_mail(struct shard *s, unsigned from, const void *body, siz
 		shard_step(s, &(struct event){.type = EV_MISSED});
 		return;
 	}
-	if (news.news != NEWS_MALFORMED) {
+	if (news.news == NEWS_UP || news.news == NEWS_DOWN) {
 		CHECK(news.index == from && news.links != 0);
 		route_set(s, &news);
 		return;
 	}
 	struct peer *peer = s->peers->peer[news.node];
-	if (peer != NULL && peer->own != NULL && peer->own->inc == news.inc)
+	if (peer == NULL || peer->own == NULL || peer->own->inc != news.inc)
+		return;
+	if (news.news == NEWS_DROPPED)
+		peer->missed = true;
+	else
 		link_drop(s, peer->own, "a malformed message");
 }
 

@@ -1,6 +1,7 @@
 /* Links to other nodes: what their files share, the highest first.
  *
  *   peers_in.c      frames in, and the age of messages
+ *   peers_missed.c  when messages may have been lost
  *   peers.c         which thread reaches a node, what the engine knows of it, mail between shards
  *   peers_frames.c  frames out
  *
@@ -59,13 +60,15 @@ struct peer {
 	/* What the engine was told last. */
 	bool told_up;
 	uint64_t told_inc;
-	uint8_t state;      /* as peer_info tells it, ... */
-	uint64_t state_at;  /* ... and since when; 0: it never changed */
-	uint64_t heard_at;  /* 0: never */
-	uint64_t fresh_at;  /* last frame that was not too old, on this thread's link ... */
-	uint64_t fresh_inc; /* ... and whose it was */
-	bool missed;        /* messages may be lost, and the engine has not been told */
-	uint64_t missed_at; /* when it was told last; 0: never */
+	uint8_t state;           /* as peer_info tells it, ... */
+	uint64_t state_at;       /* ... and since when; 0: it never changed */
+	uint64_t heard_at;       /* 0: never */
+	uint64_t fresh_at;       /* last frame that was not too old, on this thread's link ... */
+	uint64_t fresh_inc;      /* ... and whose it was */
+	bool missed;             /* messages may be lost, and the engine has not been told */
+	uint64_t missed_at;      /* when it was told last; 0: never */
+	uint64_t epoch_moved_at; /* its epoch or ours; 0: the engine has been told since */
+	uint64_t dropped_at;     /* this shard has last said NEWS_DROPPED */
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];
 	char version[VERSION_MAX_BYTES + 1];
 	struct peer_info count; /* its counters only */
@@ -100,7 +103,8 @@ enum link_news {
 	NEWS_DOWN,
 	NEWS_UP,
 	NEWS_MALFORMED, /* to the owner: what you passed on is no message */
-	NEWS_MISSED,    /* messages of it may be lost, and it is the same as before */
+	NEWS_DROPPED,   /* to the owner: what you passed on came too late */
+	NEWS_MISSED,    /* messages of it may be lost */
 };
 
 struct mail_peer_link {
@@ -121,9 +125,14 @@ void *mail_room(struct shard *s, struct peer *peer, unsigned to, uint16_t type, 
 /* The next of @n messages of @epoch for slots of this shard. Returns how many are done. */
 unsigned peer_messages(struct shard *s, uint8_t node, uint64_t inc, uint64_t epoch,
 	const struct msg_in *m, unsigned n);
-void tell_missed(struct shard *s, const struct peer_link *pl);
 void tell_control(
 	struct shard *s, enum control_mail what, uint8_t node, uint16_t index, uint64_t inc);
+
+/* ---- peers_missed.c ---- */
+/* A frame has come that is not too old. */
+void missed_fresh_frame(struct shard *s, const struct peer_link *pl);
+/* A message that thread @from has passed on has become too old on its way to this one. */
+void missed_in_mail(struct shard *s, unsigned from, const struct mail_peer_in *head);
 
 /* ---- peers_frames.c ---- */
 /* Append to the frame of this loop. A link that cannot take it is dropped. */

@@ -5,14 +5,7 @@
 
 #include "base/hash.h"
 
-static const uint64_t heartbeat_ns = (uint64_t)HEARTBEAT_MS * 1000 * 1000;
-
-enum {
-	/* An attempt and so many heartbeats without news of a peer, and something was missed. */
-	MISSED_BEATS = 3,
-	MISSED_REST_S = 5, /* between two comparisons because of short silences */
-	MSGS_AHEAD = 16,   /* read before the first of them is handled */
-};
+enum { MSGS_AHEAD = 16 }; /* read before the first of them is handled */
 
 /* kappa = (1 + rho) / (1 - rho), protocol.md 2.1 */
 static uint64_t over_kappa_down(uint64_t ns, uint32_t drift_ppm)
@@ -95,8 +88,10 @@ static void pass_on(struct shard *s, struct peer_link *pl, uint64_t epoch, uint6
 		.index = pl->index,
 		.node = pl->node};
 	uint8_t *p = mail_room(s, peer, owner, MAIL_PEER_IN, sizeof head + raw.len);
-	if (p == NULL)
+	if (p == NULL) {
+		peer->missed = true;
 		return;
+	}
 	memcpy(p, &head, sizeof head);
 	memcpy(p + sizeof head, raw.p, raw.len);
 }
@@ -152,27 +147,6 @@ static const char *header_wrong(
 	return NULL;
 }
 
-/* A fresh frame has come. May locks have been granted or released without us: were messages lost,
- * or was there no such frame for long? A peer that was away and has another incarnation has granted
- * none. An overloaded node is silent for a moment again and again, and a comparison does not help
- * it. */
-static bool has_missed(const struct shard *s, struct peer *peer, uint64_t inc)
-{
-	uint64_t now = s->now.mclk, attempt_ns = (uint64_t)s->cfg.engine.attempt_ms * PPM;
-	uint64_t silent_ns = peer->fresh_inc == inc ? now - peer->fresh_at : 0;
-	bool missed = silent_ns > attempt_ns + MISSED_BEATS * heartbeat_ns;
-
-	peer->missed = peer->fresh_inc == inc && (peer->missed || missed);
-	peer->fresh_inc = inc;
-	peer->fresh_at = now;
-	if (!peer->missed || (peer->missed_at != 0 &&
-				     now - peer->missed_at < MISSED_REST_S * UINT64_C(1000) * PPM))
-		return false;
-	peer->missed = false;
-	peer->missed_at = now;
-	return true;
-}
-
 static const char *frame_in(
 	struct shard *s, struct peer_link *pl, const struct frame_header *h, const uint8_t *frame)
 {
@@ -205,8 +179,7 @@ static const char *frame_in(
 		peer->missed |= h->count != 0;
 		return NULL;
 	}
-	if (has_missed(s, peer, pl->inc))
-		tell_missed(s, pl);
+	missed_fresh_frame(s, pl);
 	return messages_in(s, pl, h, frame, now - age);
 }
 

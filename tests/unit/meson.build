@@ -7,6 +7,7 @@ client_world = declare_dependency(link_whole: static_library('client_world', 'cl
 fake_node = declare_dependency(link_whole: static_library('fake_node', 'fake_node.c',
     dependencies: [cmocka, liblocker_inside_dep], include_directories: inc))
 peers_world = files('peers_world.c', '../../src/transport/peers.c', '../../src/transport/peers_frames.c', '../../src/transport/peers_in.c',
+  '../../src/transport/peers_missed.c',
     '../../src/shard/shard.c', '../../src/shard/state/step.c', '../../src/shard/state/hot.c', '../../src/mail/mailbox.c', '../../src/frontend/guests.c',
     '../../src/mail/inlet.c')
 unit_tests = [

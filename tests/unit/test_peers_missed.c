@@ -51,7 +51,7 @@ static void test_peers_notice_that_something_was_missed(void **state)
 		assert_int_equal(missed_events(&n, 0), s < 5 ? 1 : 2);
 	}
 
-	/* Somebody who was not there has done nothing. */
+	/* This master does not vote yet, and will compare then. */
 	world_ns += 5001 * MS;
 	int fd = new_stream();
 	struct raw next = {.n = &n, .end = &ends[fd], .h = r.h};
@@ -100,15 +100,127 @@ static void test_peers_notice_a_dropped_message(void **state)
 	node_fini(&n);
 }
 
+static void start_voting(struct node *n, unsigned threads)
+{
+	struct mail_status active = {.status = NODE_ACTIVE};
+	node_init(n, 1, threads);
+	for (unsigned i = 0; i < threads; i++)
+		control_mail(n, i, MAIL_STATUS, &active, sizeof active);
+	node_loops(n, 1);
+}
+
+/* Danger: a replica dials a restarted master when that has compared already. What it has granted
+ * since is on a bare majority, and the next step of a rolling restart loses it. */
+static void test_peers_notice_a_newcomer_that_may_have_granted(void **state)
+{
+	for (uint8_t status = NODE_ACTIVE; status <= NODE_STATUS_MAX; status++) {
+		bool learns_it_later = status == NODE_QUARANTINE || status == NODE_RESYNC;
+		struct node n;
+		struct raw r;
+		start_voting(&n, 2);
+		raw_connect(&r, &n, 0, 1);
+		r.h.status = status;
+		send_with_age(&r, 0);
+		send_with_age(&r, 0);
+		for (unsigned i = 0; i < 2; i++)
+			assert_int_equal(missed_events(&n, i), learns_it_later ? 0 : 1);
+		node_fini(&n);
+		world_reset();
+	}
+}
+
+static void act_by(struct node *n, uint64_t epoch)
+{
+	struct membership next = members_of_epoch(epoch);
+	for (unsigned i = 0; i < n->threads; i++)
+		control_mail(n, i, MAIL_CONFIG, &next, sizeof next);
+	node_loops(n, 1);
+}
+
+/* Danger: a replica is added. Until this master has written that down, the others grant without it,
+ * and the masters stay the same, so nobody learns or compares. */
+static void test_peers_notice_a_time_in_two_epochs(void **state)
+{
+	for (unsigned is_late = 0; is_late < 2; is_late++) {
+		struct node n;
+		struct raw r;
+		node_init(&n, 1, 2);
+		raw_connect(&r, &n, 0, 1);
+		send_with_age(&r, 0);
+		r.h.epoch = EPOCH + 1;
+		for (unsigned step = 0; step < 2; step++) {
+			if (step == is_late)
+				act_by(&n, EPOCH + 1);
+			else
+				tell_peer_epoch(&n, RAW_ID, RAW_INC, EPOCH + 1);
+			node_loops(&n, 1);
+			/* The peer may not send to this node yet. */
+			world_ns += step == 0 ? 600 * MS : 249 * MS;
+			send_with_age(&r, 0);
+			assert_int_equal(missed_events(&n, 0), 0);
+		}
+		for (unsigned s = 0; s < 8; s++) {
+			world_ns += s == 0 ? 1 * MS : 1000 * MS;
+			send_with_age(&r, 0);
+			for (unsigned i = 0; i < 2; i++)
+				assert_int_equal(missed_events(&n, i), 1);
+		}
+		node_fini(&n);
+		world_reset();
+	}
+}
+
+/* Danger: the thread with the link runs on, while the shard of the key stands still. */
+static void test_peers_notice_a_message_that_ages_between_threads(void **state)
+{
+	struct node n;
+	struct raw r;
+	node_init(&n, 1, 2);
+	raw_connect(&r, &n, 0, 1);
+	send_with_age(&r, 0);
+	raw_msg(&r, "k", 1);
+	raw_send(&r);
+	thread_loop(&n.thread[0]);
+	world_ns += 950 * MS;
+	node_loops(&n, 2);
+	assert_int_equal(info_of(&n, 1, RAW_ID).msgs_dropped, 1);
+	send_with_age(&r, 0);
+	assert_int_equal(missed_events(&n, 1), 1);
+	node_fini(&n);
+}
+
+static void test_peers_notice_a_message_without_room_between_threads(void **state)
+{
+	char key[KEY_MAX_BYTES + 1] = "";
+	struct node n;
+	struct raw r;
+	memset(key, 'k', KEY_MAX_BYTES);
+	node_init(&n, 1, 2);
+	raw_connect(&r, &n, 0, 1);
+	send_with_age(&r, 0);
+	for (unsigned i = 0; i < 100000 && info_of(&n, 0, RAW_ID).msgs_dropped == 0; i++) {
+		raw_msg(&r, key, 1);
+		raw_send(&r);
+		thread_loop(&n.thread[0]);
+	}
+	assert_int_equal(info_of(&n, 0, RAW_ID).msgs_dropped, 1);
+	send_with_age(&r, 0);
+	assert_int_equal(missed_events(&n, 0), 1);
+	node_fini(&n);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(
-			test_peers_notice_that_something_was_missed, world_setup, world_teardown),
-		cmocka_unit_test_setup_teardown(
-			test_peers_notice_a_short_break, world_setup, world_teardown),
-		cmocka_unit_test_setup_teardown(
-			test_peers_notice_a_dropped_message, world_setup, world_teardown),
+		TEST(test_peers_notice_that_something_was_missed),
+		TEST(test_peers_notice_a_short_break),
+		TEST(test_peers_notice_a_dropped_message),
+		TEST(test_peers_notice_a_newcomer_that_may_have_granted),
+		TEST(test_peers_notice_a_time_in_two_epochs),
+		TEST(test_peers_notice_a_message_that_ages_between_threads),
+		TEST(test_peers_notice_a_message_without_room_between_threads),
 	};
 	log_set_level(LOG_ERROR);
 	return cmocka_run_group_tests_name("peers_missed", tests, NULL, NULL);
