@@ -38,6 +38,7 @@ struct clients *clients_new(struct shard *s)
 		return NULL;
 	}
 	buf_init(&c->scratch, 0);
+	buf_init(&c->running, 0);
 	buf_init(&c->answer, 0);
 	commands_index(c);
 	return c;
@@ -73,6 +74,7 @@ void clients_free(struct shard *s)
 	}
 	calls_free(c);
 	buf_fini(&c->scratch);
+	buf_fini(&c->running);
 	buf_fini(&c->answer);
 	free(c);
 	s->clients = NULL;
@@ -496,8 +498,8 @@ void clients_work(struct shard *s)
 			conn->multi_mclk = s->now.mclk;
 		s->env->ops->resume(s->env, conn->link);
 	}
-	c->scratch.len = 0;
-	c->answer.len = 0;
+	c->scratch.len = c->running.len = c->answer.len = 0;
+	buf_shrink(&c->running, OUT_KEEP_BYTES);
 	buf_shrink(&c->scratch, OUT_KEEP_BYTES);
 	buf_shrink(&c->answer, OUT_KEEP_BYTES);
 }

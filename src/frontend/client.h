@@ -223,10 +223,12 @@ struct clients {
 	uint64_t drain_mclk;     /* the node stops since then */
 	struct call **chunks;
 	uint32_t n_chunks, chunks_max, calls_used, calls_max, free_call, next_call;
-	uint32_t observers;                /* of the calls */
-	uint32_t turn_commands;            /* run in this turn; long ones count as several */
-	struct buf scratch;                /* a reply on its way to a slot */
-	struct buf answer;                 /* a text for gather */
+	uint32_t observers;     /* of the calls */
+	uint32_t turn_commands; /* run in this turn; long ones count as several */
+	struct buf scratch;     /* a reply on its way to a slot */
+	struct buf running;     /* the same, of the command that runs: it may step the engine, which
+				   answers others */
+	struct buf answer;      /* a text for gather */
 	uint8_t lookup[COMMAND_HASH_SIZE]; /* index + 1 into commands[] */
 	uint8_t name_bytes[COMMANDS_MAX];  /* of their names */
 	struct ahead ahead[AHEAD_MAX];

@@ -556,7 +556,7 @@ static void answer_at_once(struct shard *s, struct starting *now, const struct r
 		now->run = RUN_DONE;
 		return;
 	}
-	/* Others are before it. What else this step brings may be written to @out, too. */
+	/* Others are before it. */
 	uint32_t slot;
 	if (!pending_push(conn, &slot))
 		client_out_of_memory(s, conn);

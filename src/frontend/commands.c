@@ -332,16 +332,16 @@ static void queue_reply(struct request *rq)
 enum run command_run(struct request *rq)
 {
 	struct client_conn *conn = rq->conn;
-	struct buf *scratch = &rq->c->scratch;
+	struct buf *running = &rq->c->running;
 	size_t bound = ERROR_MAX_BYTES + rq->bytes;
 	rq->command = command_find(rq->c, rq->argv[0]);
 	bool big = rq->command != NULL && (rq->command->flags & CMD_BIG) != 0;
 	bool direct = pending_empty(conn) && !big;
-	rq->out = direct ? &conn->link->out : scratch;
-	scratch->len = 0;
+	rq->out = direct ? &conn->link->out : running;
+	running->len = 0;
 	if (direct && !reply_room(rq->s, conn, bound))
 		return RUN_PENDING;
-	if (!direct && buf_reserve(scratch, bound) == NULL) {
+	if (!direct && buf_reserve(running, bound) == NULL) {
 		client_out_of_memory(rq->s, conn);
 		return RUN_PENDING;
 	}

@@ -1,3 +1,4 @@
+#include "base/hash.h"
 #include "frontend/client.h"
 #include "frontend/script_plan.h"
 #include "frontend/scripts.h"
@@ -155,6 +156,10 @@ static bool add_to_left(struct request *rq, struct op_request *op, uint32_t add_
 	if (ret_left->outcome != OUT_OK)
 		return true;
 	uint64_t ms = add_ms + lease_left_ms(ret_left->remaining_ns);
+	if (ms > max_ms && rq->conn->looked_hash != hash_bytes(op->value)) {
+		ret_left->outcome = OUT_NOTOWNER;
+		return true;
+	}
 	if (ms > max_ms) {
 		resp_error(rq->out,
 			"LIMIT lease %llu ms, with what is left of it, is above max-lease %u ms",
@@ -178,6 +183,7 @@ static enum run add(struct request *rq, unsigned index)
 	if (!arg_ttl(rq, TTL, 1, &add_ms))
 		return RUN_DONE;
 	ev.op.key = rq->argv[KEY];
+	ev.op.value = rq->argv[VALUE];
 	if (!add_to_left(rq, &ev.op, add_ms, &left, &run))
 		return run;
 	if (left.outcome == OUT_OK)

@@ -27,6 +27,9 @@ void shard_step(struct shard *s, const struct event *ev)
 	struct pending *p = &w.ops[w.n_ops++];
 	*p = (struct pending){.s = s, .op = ev->op, .used = true};
 	memcpy(p->key, ev->op.key.p, ev->op.key.len);
+	if (w.meanwhile != NULL)
+		complete(w.meanwhile, granted);
+	w.meanwhile = NULL;
 	if (w.defer)
 		return;
 	struct result r = w.next;

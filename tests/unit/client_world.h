@@ -46,9 +46,10 @@ struct world {
 	uint64_t cancel_tag;
 	unsigned taken;
 	uint64_t taken_tag;
-	unsigned prefetched;           /* keys */
-	bool defer;                    /* leave operations unanswered */
-	struct result next;            /* the answer otherwise */
+	unsigned prefetched;   /* keys */
+	bool defer;            /* leave operations unanswered */
+	struct result next;    /* the answer otherwise */
+	const char *meanwhile; /* this key is granted in the step that begins the next operation */
 	struct mail_setnodes setnodes; /* the last one that the control thread got */
 	unsigned n_acl_loads;          /* that it was asked for */
 	unsigned n_setnodes, setnodes_from;

@@ -369,8 +369,15 @@ static void test_client_scripts_add_to_what_is_not_there(void **state)
 		{{.kind = OP_READ_QUORUM, .outcome = OUT_NULL}, ":0\r\n"},
 		{{.kind = OP_READ_QUORUM, .outcome = OUT_NOQUORUM, .masters = 3, .quorum = 2},
 			"-NOQUORUM "},
-		{{.kind = OP_READ_QUORUM, .outcome = OUT_OK, .remaining_ns = 59002000000},
+		{{.outcome = OUT_OK,
+			 .remaining_ns = 59002000000,
+			 .value = {(const uint8_t *)"v", 1}},
 			"-LIMIT lease 60001 ms, with what is left"},
+		/* The client has to hear that it has lost the lock. */
+		{{.outcome = OUT_OK,
+			 .remaining_ns = 59002000000,
+			 .value = {(const uint8_t *)"w", 1}},
+			":0\r\n"},
 	};
 	struct wire *x = dial(0);
 	w.defer = true;
@@ -381,7 +388,30 @@ static void test_client_scripts_add_to_what_is_not_there(void **state)
 		turns(3);
 		expect_start(x, cases[i].reply);
 	}
-	assert_int_equal(w.n_ops, 3);
+	assert_int_equal(w.n_ops, 4);
+}
+
+/* Danger: the client reads another one's grant, and takes each later reply for that of the next
+ * command. */
+static void test_client_scripts_hear_no_reply_of_another_connection(void **state)
+{
+	char first[32], second[32], own[32];
+	struct wire *other = dial(0), *x = dial(0);
+	(void)snprintf(first, sizeof first, "%s", key_of(0, "first"));
+	(void)snprintf(second, sizeof second, "%s", key_of(0, "second"));
+	(void)snprintf(own, sizeof own, "%s", key_of(0, "own"));
+	w.defer = true;
+	say(other, with("SET $ v NX PX 1000", first));
+	say(other, with("SET $ v NX PX 1000", second));
+	say(x, with("SET $ v NX PX 1000", own));
+	w.defer = false;
+	w.meanwhile = second;
+	answer(OP_READ_QUORUM, OUT_NULL);
+	say(x, with("EVALSHA " PY_EXTEND " 1 $ v 1000 0", key_of(0, "add")));
+	complete(own, granted);
+	complete(first, granted);
+	expect(x, "+OK\r\n:0\r\n");
+	expect(other, "+OK\r\n+OK\r\n");
 }
 
 static void test_client_scripts_add_and_the_client_goes(void **state)
@@ -487,6 +517,7 @@ int main(void)
 		TEST(test_client_scripts_kept_texts_are_bounded),
 		TEST(test_client_scripts_add_asks_first),
 		TEST(test_client_scripts_add_to_what_is_not_there),
+		TEST(test_client_scripts_hear_no_reply_of_another_connection),
 		TEST(test_client_scripts_add_and_the_client_goes),
 		TEST(test_client_scripts_add_is_no_plain_line),
 		TEST(test_client_scripts_redlock_keys_are_idempotent),
