@@ -100,7 +100,7 @@ int client_open(struct shard *s, struct link *link)
 	}
 	conn->link = link;
 	conn->addr_bytes = (uint8_t)strlen(link->addr);
-	conn->opened_mclk = conn->active_mclk = s->now.mclk;
+	conn->opened_mclk = conn->active_mclk = conn->heard_mclk = s->now.mclk;
 	list_init(&conn->waiting);
 	list_init(&conn->partial);
 	list_init(&conn->stranger);
@@ -425,9 +425,13 @@ ssize_t client_data(struct shard *s, struct link *link, const uint8_t *data, siz
 	struct client_conn *conn = link->user;
 	if (conn == NULL || conn->closing || conn->quit)
 		return (ssize_t)len;
+	if (!conn->resumed)
+		conn->heard_mclk = s->now.mclk;
+	else if (conn->multi_mclk != 0) /* what was held back here is not the client's delay */
+		conn->multi_mclk += s->now.mclk - conn->active_mclk;
 	conn->feeding = true;
 	size_t used = run_input(s, conn, data, len);
-	conn->feeding = false;
+	conn->feeding = conn->resumed = false;
 	if (!conn->closing)
 		reply_send(s, conn);
 	if (conn->ending)
@@ -493,9 +497,7 @@ void clients_work(struct shard *s)
 		struct client_conn *conn = container_of(turn.next, struct client_conn, waiting);
 		list_remove(&conn->waiting);
 		conn->blocked = BLOCK_NONE;
-		/* What was held back here is not the client's delay. */
-		if (conn->multi_mclk != 0)
-			conn->multi_mclk = s->now.mclk;
+		conn->resumed = true;
 		s->env->ops->resume(s->env, conn->link);
 	}
 	c->scratch.len = c->running.len = c->answer.len = 0;

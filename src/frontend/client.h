@@ -120,6 +120,7 @@ struct client_conn {
 	bool barrier; /* an unfinished command holds up all others */
 	bool ending;  /* no more input comes: close once what was received is done and answered */
 	bool feeding; /* inside client_data() */
+	bool resumed; /* its next input is what was kept */
 	uint8_t look; /* enum look */
 	struct result looked;
 	uint64_t looked_hash; /* of its value */
@@ -134,6 +135,7 @@ struct client_conn {
 	uint64_t corked_mclk; /* ... since then */
 	size_t held_bytes;    /* in slots */
 	uint64_t opened_mclk, active_mclk, partial_mclk;
+	uint64_t heard_mclk;  /* input has come then, or later */
 	uint64_t parted_mclk; /* the node stops, and the client was told the end of the stream */
 	uint32_t skip_args;   /* of a request that was too large: still to be dropped */
 	uint64_t skip_bytes;  /* of its argument that is coming */

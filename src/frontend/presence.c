@@ -65,7 +65,7 @@ static void sweep(struct shard *s)
 		c->sweep_left--;
 		bool waits = conn->waits > 0 || !list_empty(&conn->in_line);
 		if (!conn->closing)
-			probe(s, conn, waits && now - conn->active_mclk >= PROBED_MS * MS);
+			probe(s, conn, waits && now - conn->heard_mclk >= PROBED_MS * MS);
 	}
 	if (list_empty(&c->sweep))
 		c->sweep_left = 0;
@@ -81,7 +81,7 @@ void presence_leave(struct clients *c, struct client_conn *conn)
 
 static uint64_t silent_ns(struct shard *s, const struct client_conn *conn)
 {
-	uint64_t ns = s->now.mclk - conn->active_mclk;
+	uint64_t ns = s->now.mclk - conn->heard_mclk;
 	if (ns < ALIVE_MS * MS)
 		return ns;
 	uint64_t link_ns = s->env->ops->silent_ns(s->env, conn->link);
@@ -90,7 +90,7 @@ static uint64_t silent_ns(struct shard *s, const struct client_conn *conn)
 
 bool presence_doubted(const struct shard *s, const struct client_conn *conn)
 {
-	return s->now.mclk - conn->active_mclk >= ALIVE_MS * MS;
+	return s->now.mclk - conn->heard_mclk >= ALIVE_MS * MS;
 }
 
 bool presence_hold(struct shard *s, struct call *call, const struct result *r)

@@ -21,8 +21,8 @@ bool transaction_refuses(struct request *rq)
 {
 	struct client_conn *conn = rq->conn;
 	enum run (*run)(struct request *) = rq->command == NULL ? NULL : rq->command->run;
-	if (run == exec_command || run == discard_command || run == reset_command ||
-		run == quit_command || run == http_command)
+	if (run == multi_command || run == exec_command || run == discard_command ||
+		run == reset_command || run == quit_command || run == http_command)
 		return false;
 	if (rq->s->now.mclk - conn->multi_mclk >= (uint64_t)PARTIAL_MAX_MS * 1000000) {
 		conn->multi_mclk = 0;

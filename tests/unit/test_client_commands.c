@@ -423,6 +423,36 @@ static void test_client_commands_a_forgotten_multi_ends(void **state)
 	expect(x, "+PONG\r\n-ERR EXEC without MULTI\r\n");
 }
 
+/* Danger: a busy connection can neither extend nor release for ever. */
+static void test_client_commands_a_forgotten_multi_ends_under_load(void **state)
+{
+	struct wire *x = dial(0);
+	say(x, "MULTI");
+	pass_ms(PARTIAL_MAX_MS - 1);
+	for (unsigned i = 0; i < 200; i++)
+		queue(x, "PING");
+	feed(x);
+	assert_true(x->link.paused);
+	turns(5);
+	forget(x);
+	pass_ms(1);
+	say(x, "PING");
+	expect(x, "+PONG\r\n");
+}
+
+/* Danger: it takes the lock, and its EXEC fails. */
+static void test_client_commands_a_second_multi_has_its_own_time(void **state)
+{
+	struct wire *x = dial(0);
+	say(x, "MULTI");
+	pass_ms(PARTIAL_MAX_MS - 1);
+	say(x, "MULTI");
+	pass_ms(2);
+	say(x, "SET k v NX PX 1000");
+	turns(3);
+	assert_int_equal(w.n_ops, 0);
+}
+
 /* The client has sent all of it, and reads late. */
 static void test_client_commands_a_multi_held_back_does_not_end(void **state)
 {
@@ -595,6 +625,8 @@ int main(void)
 		TEST(test_client_commands_glob_matches_as_redis),
 		TEST(test_client_commands_a_look_tells_of_a_start),
 		TEST(test_client_commands_del_ends_what_it_saw),
+		TEST(test_client_commands_a_forgotten_multi_ends_under_load),
+		TEST(test_client_commands_a_second_multi_has_its_own_time),
 		TEST(test_client_commands_a_multi_held_back_does_not_end),
 	};
 	return cmocka_run_group_tests_name("client_commands", tests, NULL, NULL);

@@ -238,6 +238,26 @@ static void test_ending_silent_waiter_has_time_to_be_heard(void **state)
 	assert_false(x->open);
 }
 
+/* A command that was received long ago says nothing of the machine when it begins. */
+static void test_ending_kept_input_is_no_sign_of_life(void **state)
+{
+	struct wire *x = dial(0);
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	say(x, with("LOCK $ a 100 WAIT 3000", key));
+	say(x, with("LOCK $ b 100 WAIT 100000", key));
+	pass_ms(3000);
+	x->silent_ns = UINT64_C(3000) * 1000000;
+	complete(key, (struct result){.outcome = OUT_NULL});
+	turns(2);
+	forget(x);
+	op_on(key)->op.receipt = true;
+	complete(key, granted);
+	turns(2);
+	expect(x, "");
+	assert_int_equal(w.taken, 0);
+}
+
 /* ---- by CLIENT KILL ---- */
 
 static void test_ending_killed_client_is_answered(void **state)
@@ -409,6 +429,7 @@ int main(void)
 		TEST(test_ending_slow_reader_is_no_reason_to_stop),
 		TEST(test_ending_runs_all_that_was_kept),
 		TEST(test_ending_silent_waiter_has_time_to_be_heard),
+		TEST(test_ending_kept_input_is_no_sign_of_life),
 		TEST(test_ending_broken_connection_leaves_its_lines),
 		TEST(test_ending_node_parts_from_a_busy_client),
 	};
