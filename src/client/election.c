@@ -44,6 +44,7 @@ static void run_events(struct callback *self)
 	e->pending &= ~(1U << event);
 	enum locker_outcome reason =
 		event == LOCKER_LEAD_AT_RISK || event == LOCKER_DEPOSED ? e->reason : LOCKER_OK;
+	list_remove(&e->events.link); /* another thread may have told one since its turn */
 	if (e->pending)
 		client_callback(e->client, &e->events);
 	client_unlock(e->client);

@@ -30,6 +30,7 @@ static void take_report(struct locker_observer *o, struct locker_reply *ret)
 	}
 	o->changed = false;
 	reply_usage(ret, o->follower.state, "");
+	list_remove(&o->callback.link); /* another thread may have told of one since its turn */
 	if (o->trouble)
 		client_callback(o->follower.client, &o->callback);
 	if (ret->outcome != LOCKER_OK)

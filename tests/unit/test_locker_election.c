@@ -90,6 +90,36 @@ static void test_election_campaign_and_resign(void **state)
 	assert_told(1, 0, 0, 0);
 }
 
+static struct client_clock usual_clock;
+
+/* A callback has its turn and takes the mutex. Another thread gets it first, after the lease. */
+static void read_after_a_rival(void *context, struct instant *ret)
+{
+	struct locker_client *c = world.client;
+
+	if (c->called) {
+		c->clock = usual_clock;
+		pthread_mutex_unlock(&c->mutex);
+		world.now.boot_ns += 2000 * NS_PER_MS;
+		assert_false(locker_election_valid(election));
+		pthread_mutex_lock(&c->mutex);
+	}
+	usual_clock.read(context, ret);
+}
+
+/* Danger: its events are on the list twice, and the client's thread runs in a circle for ever. */
+static void test_election_deposed_by_another_thread_before_it_is_told(void **state)
+{
+	assert_int_equal(locker_election_campaign(election), LOCKER_OK);
+	struct fake_command *line = world_expect_start(&world, 0, "LOCK k me:");
+	usual_clock = world.client->clock;
+	world.client->clock.read = read_after_a_rival;
+	world_answer(&world, line, QUEUED("1") PUSH("1", GRANT("7", "1199")));
+	world_settle(&world);
+	assert_told(1, 0, 1, 0);
+	assert_true(list_empty(&world.client->callbacks));
+}
+
 static void test_election_stands_over_all_failures(void **state)
 {
 	static const struct {
@@ -410,6 +440,7 @@ int main(void)
 		TEST(test_election_of_one_key_followed_twice),
 		TEST(test_election_at_a_node_that_cannot_be_followed),
 		TEST(test_election_freed_in_its_own_callback),
+		TEST(test_election_deposed_by_another_thread_before_it_is_told),
 		TEST(test_election_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_election", tests, NULL, NULL);
