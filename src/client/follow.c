@@ -95,6 +95,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 		return;
 	}
 	f->in_trouble = false;
+	f->silent_nodes = 0;
 	if (news->state == NEWS_HELD && has_ended(f, news->token)) {
 		/* Only one node's copy had run out: or this one has missed the release. */
 		f->node = BEHIND;
@@ -154,6 +155,16 @@ static void watch_over(struct locker_client *c, struct request *r, const struct 
 	look_in(f, is_old ? OLD_NODES_MS : PAUSE_MS);
 }
 
+static void leave_silent_node(struct follower *f)
+{
+	struct locker_reply trouble;
+
+	reply_usage(&trouble, LOCKER_NOTREADY, "no node has a copy to tell from");
+	if (++f->silent_nodes >= f->client->n_nodes)
+		report_trouble(f, &trouble);
+	conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
+}
+
 static void look(struct locker_client *c, struct timer *t)
 {
 	struct follower *f = container_of(t, struct follower, look);
@@ -165,7 +176,7 @@ static void look(struct locker_client *c, struct timer *t)
 			look_in(f, PAUSE_MS);
 	} else if (f->node == SILENT) {
 		if (f->watch->stands)
-			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
+			leave_silent_node(f);
 	} else if (!f->asked) {
 		f->asked_token = f->token;
 		f->asked_free = f->state == LOCKER_NONE;

@@ -147,6 +147,19 @@ static void test_observer_says_once_that_nobody_can_tell(void **state)
 	assert_non_null(strstr(seen.reply.message, "127.0.0.1:"));
 }
 
+/* Danger: it goes from node to node for ever, and its caller hears nothing. */
+static void test_observer_says_that_no_node_has_a_copy(void **state)
+{
+	for (size_t i = 0; i < 2 * WORLD_NODES; i++) {
+		follow(i % WORLD_NODES, NEWS("$4\r\nlost\r\n_\r\n_\r\n"));
+		assert_int_equal(seen.calls, i >= WORLD_NODES);
+		world_pass(&world, 5000);
+	}
+	assert_seen(1, LOCKER_NOTREADY, "");
+	follow(0, GRANTED("you", "9"));
+	assert_seen(2, LOCKER_OK, "you");
+}
+
 static void test_observer_at_a_node_that_cannot_be_observed(void **state)
 {
 	world_answer(&world, world_expect(&world, 0, "OBSERVE k"), "-ERR unknown command\r\n");
@@ -185,6 +198,7 @@ int main(void)
 		WORLD(test_observer_asks_a_majority_now_and_then),
 		WORLD(test_observer_finds_a_holder_again_that_its_node_had_lost),
 		WORLD(test_observer_says_once_that_nobody_can_tell),
+		WORLD(test_observer_says_that_no_node_has_a_copy),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
 		WORLD(test_observer_misuse),
