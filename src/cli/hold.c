@@ -251,7 +251,9 @@ static int64_t watch_lease(struct hold *h)
 /* 0; or a status to end with. */
 static int seek(struct hold *h)
 {
-	if (h->holder.state == HOLDER_REFUSED || h->holder.state == HOLDER_LOST) {
+	bool lost = h->holder.state == HOLDER_LOST && !holder_seek_again(&h->holder);
+
+	if (h->holder.state == HOLDER_REFUSED || lost) {
 		say(h, "not acquired", h->holder.why);
 		return STATUS_NOT_ACQUIRED;
 	}

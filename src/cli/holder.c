@@ -40,6 +40,8 @@ static void on_reply(void *context, const struct locker_reply *reply)
 	pthread_mutex_lock(&h->mutex);
 	h->replied = true;
 	h->outcome = reply->outcome;
+	h->gone = false; /* that was of an earlier grant */
+	h->reason = LOCKER_OK;
 	memcpy(h->message, reply->message, sizeof h->message);
 	pthread_mutex_unlock(&h->mutex);
 	tell_news(h);
@@ -116,6 +118,16 @@ static void take_reply(struct holder *h, enum locker_outcome outcome, const char
 		pause_for(h, PAUSE_MS + random() % PAUSE_MS);
 	else
 		h->state = HOLDER_REFUSED;
+}
+
+bool holder_seek_again(struct holder *h)
+{
+	if (wait_left_ms(h) == 0)
+		return false;
+	h->state = HOLDER_SEEKS;
+	acquire(h);
+	tell_news(h); /* the time of the next look has changed */
+	return true;
 }
 
 /* ---- keeping it ---- */

@@ -60,6 +60,8 @@ struct holder {
 int holder_start(struct holder *h, const struct holder_options *options);
 /* Bring state, lease and why up to date. Returns when to look again if there is no news. */
 int64_t holder_look(struct holder *h);
+/* HOLDER_LOST, and nothing was done with the lock: wait on. False: the time to wait is over. */
+bool holder_seek_again(struct holder *h);
 /* What is left of the lease; 0 or less: nothing. */
 int64_t lease_left_ns(const struct lease *l);
 /* The job was not done, so another may do it at once. */

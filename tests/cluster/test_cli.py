@@ -375,6 +375,35 @@ class Minority(Impostor):
             pass
 
 
+class Fickle(Impostor):
+    """Its first grant is too short to start a command with, and cannot be extended."""
+
+    def answer(self, words: list[bytes]) -> object:
+        if words[0] == b"LOCK":
+            self.wishes.append(words)
+        elif words[0] == b"EXTEND" and len(self.wishes) == 1:
+            return RespError("NOTFOUND no such lock")
+        return {"token": len(self.wishes), "valid-ms": 1000 if len(self.wishes) == 1 else 60000,
+                "quorum": 2, "votes": 2, "commits": 2}
+
+    def serve(self, sock: socket.socket) -> None:
+        requests = Client.__new__(Client)
+        requests.sock, requests.data = sock, bytearray()
+        try:
+            while True:
+                words = requests.read()
+                sock.sendall(GREETING.get(words[0]) or self.encode(self.answer(words)))
+        except (Closed, OSError):
+            pass
+
+
+class LostBeforeItsCommand(TestCase):
+    def test_a_candidate_waits_again(self) -> None:
+        with Fickle() as server:
+            done = locker("elect", "k", "--ttl", "60s", "--", "sh", "-c", "echo $LOCKER_TOKEN", nodes=server.address)
+        self.assertEqual(done[:2], (DONE, b"2\n"))
+
+
 class NextNode(ClusterCase):
     """The first node of the list cannot do it."""
 
