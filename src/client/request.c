@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "client/raw.h"
 
-enum { WORDS_MAX = 8 };
+enum { WORDS_MAX = 8, PATIENCE_GROWTH = 4 };
 
 static bool waits(const struct request *r)
 {
@@ -181,6 +181,19 @@ static int encode_observe(struct request *r, const struct locker_client *c, stru
 	return 0;
 }
 
+/* With one node. When none has answered in time they may all be that slow, and each further round
+ * gives them longer; but time is left for another node. */
+static int64_t patience_ns(const struct request *r, const struct locker_client *c)
+{
+	int64_t half_ns = (r->end_ns - c->now_ns) / 2;
+	int64_t most_ns = half_ns < c->answer_ns ? half_ns : c->answer_ns;
+	int64_t ns = r->answer_ns;
+
+	for (size_t round = r->losses / c->n_nodes; round > 0 && ns < most_ns; round--)
+		ns = ns < most_ns / PATIENCE_GROWTH ? ns * PATIENCE_GROWTH : most_ns;
+	return r->conn->direct ? ns / 4 * 3 : ns;
+}
+
 int request_encode(struct request *r, struct locker_client *c, struct buf *out)
 {
 	if (r->stands)
@@ -192,9 +205,8 @@ int request_encode(struct request *r, struct locker_client *c, struct buf *out)
 	r->sent_at = c->now;
 	r->on_wire = true;
 	r->attempts++;
-	int64_t answer_ns = r->conn->direct ? r->answer_ns / 4 * 3 : r->answer_ns;
-	int64_t patience_ns = later(c->now_ns, later(wait_left(r, c), answer_ns));
-	timer_set(&c->timers, &r->timer, patience_ns < r->end_ns ? patience_ns : r->end_ns);
+	int64_t due_ns = later(c->now_ns, later(wait_left(r, c), patience_ns(r, c)));
+	timer_set(&c->timers, &r->timer, due_ns < r->end_ns ? due_ns : r->end_ns);
 	return 0;
 }
 

@@ -572,6 +572,32 @@ static void test_lock_patience_leaves_time_before_the_risk(void **state)
 	assert_int_equal(events.at_risk, 0);
 }
 
+/* Danger: with an early warning no node is given the time that a far quorum takes, and a healthy
+ * cluster loses the lock. */
+static void test_lock_patience_grows_when_all_nodes_are_slow(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text("k"),
+		.value = locker_text("v"),
+		.ttl_ms = 900,
+		.extend = true,
+		.risk_ms = 590};
+
+	locker_lock_free(lock);
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	acquire();
+	world_pass(&world, 300);
+	for (size_t node = 0; node < WORLD_NODES; node++) {
+		world_expect(&world, node, "EXTEND k v 900 TOKEN 7");
+		world_pass(&world, 51);
+	}
+	struct fake_command *third = world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
+	world_pass(&world, 150);
+	world_expect_nothing(&world);
+	world_answer(&world, third, GRANT("7", "899"));
+	world_settle(&world);
+	assert_int_equal(locker_lock_remaining_ms(lock), 749);
+}
+
 /* It has as little time for that as for an answer. */
 static void test_lock_released_where_a_node_does_not_greet(void **state)
 {
@@ -696,6 +722,7 @@ int main(void)
 		TEST(test_lock_with_a_given_value_takes_up_no_earlier_grant),
 		TEST(test_lock_with_a_shared_value_is_asked_for_once),
 		TEST(test_lock_leaves_an_idle_loop_alone),
+		TEST(test_lock_patience_grows_when_all_nodes_are_slow),
 		TEST(test_lock_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_lock", tests, NULL, NULL);
