@@ -120,7 +120,8 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * are followed, one for all else; one more for each WAITFOR and WAITRELEASE. When the node does not
  * answer, has no quorum or no copy, all that goes on at the next node, and stays there. Where
  * somebody waits for long, the node is asked now and then whether it is alive, so that one that
- * stands still is left within one and a half answer timeouts.
+ * stands still is left within one and a half answer timeouts. One that has lost its links to the
+ * masters is left as soon, if another node has a quorum.
  * Who has lost the node where he waited waits on until his time is over, also while no other node
  * can be reached or has a quorum.
  * Nodes of a version that knows no LOCK ... ASYNC get a connection for each wait in line.
@@ -426,8 +427,8 @@ LOCKER_API bool locker_lock_valid(struct locker_lock *lock);
 /* How long it will be valid if nothing extends it, rounded down; 0: it is not valid. */
 LOCKER_API int64_t locker_lock_remaining_ms(struct locker_lock *lock);
 
-/* The value that the nodes know the lock by, that of the latest grant: at most @bytes of it,
- * without a NUL. Returns how many it has. */
+/* The value that the nodes know the lock by, that of the latest acquire, granted or not: at most
+ * @bytes of it, without a NUL. Returns how many it has. */
 LOCKER_API size_t locker_lock_value(struct locker_lock *lock, void *ret, size_t bytes);
 
 /* The fencing token of the latest grant; 0: there was none. */

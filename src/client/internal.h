@@ -144,6 +144,7 @@ enum lane {
 #define VERB_OBSERVE ((enum locker_verb)(LOCKER_LAG + 2))
 #define VERB_RAW     ((enum locker_verb)(LOCKER_LAG + 3))
 #define VERB_SHORTEN ((enum locker_verb)(LOCKER_LAG + 4))
+#define VERB_REACH   ((enum locker_verb)(LOCKER_LAG + 5))
 
 /* ---- requests ---- */
 
@@ -169,7 +170,7 @@ struct request {
 	request_fn done;               /* NULL: nobody cares */
 	news_fn news;                  /* VERB_OBSERVE */
 	void *context;
-	struct node *node; /* VERB_PING: whom it is for */
+	struct node *node; /* VERB_PING, VERB_REACH: whom it is for; else NULL */
 	struct raw *raw;   /* VERB_RAW; it belongs to the request */
 	struct instant sent_at;
 	uint64_t name;       /* standing: the node's number for it, or the hash of the key */
@@ -184,7 +185,7 @@ struct request {
 	bool once;   /* sent twice it would do something else: not again when unsure */
 	bool anew;   /* LOCK: an earlier grant may have its value, so no repetition is IDEMPOTENT */
 	bool unsure; /* an earlier try may have taken effect */
-	bool moved;  /* a connection has ended under it */
+	bool moved;  /* a connection has ended under it, or the node its wait */
 	bool stands; /* the node has taken it up, and will say more */
 	bool unwanted; /* leave as soon as it stands */
 	bool twice;    /* two answers are due */
@@ -201,8 +202,9 @@ struct request *request_observe(struct locker_client *c, struct locker_bytes key
 /* @raw is taken over on success. */
 struct request *request_raw(
 	struct locker_client *c, struct raw *raw, int64_t wait_ms, request_fn done, void *context);
-/* Is the node there? */
-struct request *request_ping(struct locker_client *c, struct node *node, request_fn done);
+/* VERB_PING: is the node there? VERB_REACH: LOCKER_NOQUORUM if it reaches too few masters. */
+struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
+	request_fn done, void *context);
 /* In the background. No memory for that is no error: leases end by themselves. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token);
 /* The same, and the lease ends after @ttl_ms, however long it was. Only for a value that no other

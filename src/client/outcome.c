@@ -176,6 +176,16 @@ static bool parse_good(
 	return false;
 }
 
+/* A node of an earlier version does not tell. */
+static bool is_cut_off(const struct resp_value *info)
+{
+	const struct resp_value *quorum = resp_map_get(info, "quorum");
+	const struct resp_value *reachable = resp_map_get(info, "reachable");
+
+	return quorum && quorum->type == RESP_INT && reachable && reachable->type == RESP_INT &&
+	       reachable->num < quorum->num;
+}
+
 bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locker_reply *reply)
 {
 	if (v->type == RESP_ERR) {
@@ -187,7 +197,9 @@ bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locke
 		return true;
 	}
 	reply->outcome = LOCKER_OK;
-	if (verb == VERB_RAW)
+	if (verb == VERB_REACH && is_cut_off(v))
+		reply->outcome = LOCKER_NOQUORUM;
+	if (verb == VERB_RAW || verb == VERB_REACH)
 		return true;
 	if (verb == VERB_PING)
 		return parse_word(v, "PONG");

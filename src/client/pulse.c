@@ -1,9 +1,12 @@
-#include "client/internal.h"
+#include "client/raw.h"
 
 /* Who waits in line hears nothing for a long time, and neither does he from a node that stands
  * still: its kernel goes on confirming what is sent to it. So a node where somebody waits is asked
  * now and then whether it is there, on a connection of its own, where the answer has to wait for
- * nothing else. */
+ * nothing else.
+ *
+ * A node that is cut off from the masters answers, and keeps its waiters. They leave it for a node
+ * that has a quorum. While there is none they keep their places in line. */
 
 enum { PULSES_PER_ANSWER = 2 }; /* how often, in the time that an answer may take */
 
@@ -30,6 +33,43 @@ void pulse_begin(struct locker_client *c, struct node *node)
 		timer_set(&c->timers, &node->pulse, c->now_ns + c->answer_ns / PULSES_PER_ANSWER);
 }
 
+/* A command that must not go to another node stays, and so does one that ends soon by itself. */
+static bool may_leave(const struct conn *conn)
+{
+	if (conn->lane != LANE_RAW)
+		return true;
+	if (list_empty(&conn->sent))
+		return false;
+	const struct request *r = container_of(conn->sent.next, const struct request, link);
+	return r->command.wait_ms > 0 && !r->raw->same_node;
+}
+
+static void other_told_reach(
+	struct locker_client *c, struct request *r, const struct locker_reply *reply)
+{
+	const struct node *cut_off = r->context;
+
+	if (reply->outcome != LOCKER_OK)
+		return;
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (!waits_at(c, conn, cut_off) || !may_leave(conn))
+			continue;
+		c->preferred = (size_t)(r->node - c->nodes);
+		conn_fail(conn, LOCKER_CONNECT, "has no quorum");
+		l = &c->conns; /* it has left the list */
+	}
+}
+
+static void told_reach(struct locker_client *c, struct request *r, const struct locker_reply *reply)
+{
+	if (reply->outcome != LOCKER_NOQUORUM)
+		return;
+	for (struct node *other = c->nodes; other < c->nodes + c->n_nodes; other++)
+		if (other != r->node)
+			(void)request_pulse(c, VERB_REACH, other, other_told_reach, r->node);
+}
+
 static void pulse_felt(struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct node *node = r->node;
@@ -40,8 +80,11 @@ static void pulse_felt(struct locker_client *c, struct request *r, const struct 
 	node->pinged = false;
 	while (is_dead && (conn = next_waiting(c, node)) != NULL)
 		conn_fail(conn, LOCKER_CONNECT, "stands still");
-	if (!c->closing && next_waiting(c, node))
-		pulse_begin(c, node);
+	if (c->closing || !next_waiting(c, node))
+		return;
+	if (reply->outcome == LOCKER_OK && c->n_nodes > 1)
+		(void)request_pulse(c, VERB_REACH, node, told_reach, NULL);
+	pulse_begin(c, node);
 }
 
 void pulse_fire(struct locker_client *c, struct timer *t)
@@ -50,7 +93,7 @@ void pulse_fire(struct locker_client *c, struct timer *t)
 
 	if (!next_waiting(c, node))
 		return;
-	node->pinged = request_ping(c, node, pulse_felt) != NULL;
+	node->pinged = request_pulse(c, VERB_PING, node, pulse_felt, NULL) != NULL;
 	if (!node->pinged)
 		pulse_begin(c, node);
 }

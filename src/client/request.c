@@ -17,6 +17,7 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 {
 	switch ((int)r->command.verb) {
 	case VERB_PING:
+	case VERB_REACH:
 		return LANE_PULSE;
 	case VERB_OBSERVE:
 		return LANE_OBSERVE;
@@ -127,7 +128,8 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 		[LOCKER_WAITRELEASE] = "WAITRELEASE",
 		[LOCKER_LAG] = "LAG",
 		[VERB_PING] = "PING",
-		[VERB_OBSERVE] = "OBSERVE"};
+		[VERB_OBSERVE] = "OBSERVE",
+		[VERB_REACH] = "SHARDINFO"};
 	const struct locker_command *k = &r->command;
 	struct words w = {0};
 
@@ -136,7 +138,7 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 	if (k->verb == VERB_SHORTEN)
 		return encode_shorten(k, out);
 	add_text(&w, verbs[k->verb]);
-	if (verb_has_key(k->verb) && k->verb != VERB_PING)
+	if (verb_has_key(k->verb) && !r->node)
 		add_bytes(&w, k->key);
 	if (verb_has_value(k->verb))
 		add_bytes(&w, k->value);
@@ -272,7 +274,7 @@ static bool asks_another(const struct request *r, const struct locker_reply *rep
 {
 	enum locker_outcome said = reply->outcome;
 
-	if (r->unwanted || (r->raw && r->raw->same_node))
+	if (r->unwanted || r->node || (r->raw && r->raw->same_node))
 		return false;
 	if (said == LOCKER_LIMIT && r->conn->lane >= LANE_LINE)
 		return true;
@@ -303,8 +305,10 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	if (!reply_parse(r->command.verb, v, &reply))
 		return -EPROTO;
 	/* What waited for long is refused by the node of now, not by that of then. */
-	if (c->now.boot_ns - r->sent_at.boot_ns > r->answer_ns)
+	bool has_waited = c->now.boot_ns - r->sent_at.boot_ns > r->answer_ns;
+	if (has_waited)
 		r->refusals = 0;
+	r->moved |= reply.outcome == LOCKER_NOTREADY && (r->stands || has_waited);
 	if (r->raw)
 		raw_replied(c, r, &reply);
 	bool is_full = reply.outcome == LOCKER_LIMIT;
@@ -339,7 +343,7 @@ void request_fail(
 
 bool request_may_repeat(const struct locker_client *c, const struct request *r)
 {
-	if (r->unwanted || r->command.verb == VERB_PING || (r->raw && r->raw->same_node))
+	if (r->unwanted || r->node || (r->raw && r->raw->same_node))
 		return false;
 	if (!r->unsure)
 		return true;

@@ -43,7 +43,7 @@ static struct request *submit(struct locker_client *c, const struct request *lik
 
 	if (c->closing)
 		return NULL;
-	if (!verb_has_key(k.verb) || k.verb == VERB_PING)
+	if (!verb_has_key(k.verb) || like->node)
 		k.key.bytes = 0;
 	if (!verb_has_value(k.verb) && k.verb != VERB_SHORTEN)
 		k.value.bytes = 0;
@@ -101,11 +101,13 @@ struct request *request_observe(struct locker_client *c, struct locker_bytes key
 	return submit(c, &like);
 }
 
-struct request *request_ping(struct locker_client *c, struct node *node, request_fn done)
+struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
+	request_fn done, void *context)
 {
-	struct request like = {.command.verb = VERB_PING,
+	struct request like = {.command.verb = verb,
 		.node = node,
 		.done = done,
+		.context = context,
 		.answer_ns = c->answer_ns,
 		.wait_end_ns = c->now_ns,
 		.end_ns = later(c->now_ns, c->answer_ns)};

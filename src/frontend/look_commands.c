@@ -59,6 +59,18 @@ enum run stats_command(struct request *rq)
 	return gather_start(rq, &ask);
 }
 
+static unsigned masters_reachable(const struct shard *s)
+{
+	const struct membership *m = &s->cfg.members;
+	unsigned n = 0;
+	for (unsigned i = 0; i < m->n_masters; i++) {
+		struct peer_info p;
+		peers_info(s, m->masters[i].id, &p);
+		n += m->masters[i].id == s->cfg.engine.self || p.reached;
+	}
+	return n;
+}
+
 /* All threads listen at one address, and the kernel chooses which of them serves a connection; with
  * --shard-ports each can be reached by an address of its own too. Who came by TLS is told the ports
  * for that. */
@@ -70,7 +82,7 @@ enum run shardinfo_command(struct request *rq)
 	uint32_t port = tls ? cfg->tls_direct_port : cfg->direct_port;
 	unsigned n_direct = port == 0 ? 0 : cfg->threads;
 	char text[96];
-	resp_map(rq->out, rq->conn->resp3, 6);
+	resp_map(rq->out, rq->conn->resp3, 8);
 	resp_bulk_str(rq->out, "slots");
 	resp_int(rq->out, cfg->engine.slots);
 	resp_bulk_str(rq->out, "shards");
@@ -88,5 +100,9 @@ enum run shardinfo_command(struct request *rq)
 		(void)snprintf(text, sizeof text, "%s:%u", host, port + i);
 		resp_bulk_str(rq->out, text);
 	}
+	resp_bulk_str(rq->out, "quorum");
+	resp_int(rq->out, cfg->members.n_masters / 2 + 1);
+	resp_bulk_str(rq->out, "reachable");
+	resp_int(rq->out, masters_reachable(rq->s));
 	return RUN_DONE;
 }

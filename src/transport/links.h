@@ -29,8 +29,10 @@ bool peers_flushed(const struct shard *s);
 
 /* What this thread knows of a peer, for NODES and INFO. */
 struct peer_info {
-	bool linked;           /* some link of this thread to it is up */
-	uint8_t state;         /* node_state() of its last frame; 0: down */
+	bool linked;   /* some link of this thread to it is up */
+	bool reached;  /* so is the link that takes what this thread sends, whichever thread has it
+			*/
+	uint8_t state; /* node_state() of its last frame; 0: down */
 	uint16_t slots_voting; /* by its last frame, as the next two */
 	uint16_t slots_in_sync;
 	uint16_t links;                  /* links of this thread to it that are up */

@@ -555,6 +555,7 @@ void peers_info(const struct shard *s, uint8_t node, struct peer_info *ret)
 		return;
 	*ret = peer->count;
 	ret->linked = peer->own != NULL && !peer->own->dropped;
+	ret->reached = peer->used != NULL;
 	ret->links = ret->linked;
 	ret->tls_links = ret->linked && peer->own->tls;
 	ret->state = state_now(s, peer);

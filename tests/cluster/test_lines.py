@@ -2,10 +2,11 @@
 """Waiting in line over all nodes: in the order of the requests, one at a time, and nobody who is
 gone holds up the rest."""
 import statistics
+import subprocess
 import time
 from collections import deque
 
-from harness import PATIENT, Client, Cluster, Push, TestCase, as_map, background, eventually, main
+from harness import LOCKER_CLI, PATIENT, Client, Cluster, Push, TestCase, as_map, background, eventually, main, put_away
 from networks import ProxiedCluster
 
 KEYS = 8
@@ -195,6 +196,22 @@ class BrokenLink(TestCase):
                     self.granted(holder.cmd("RELEASE", key, "holder"))
                 for key in keys:
                     self.granted(waiter.cmd("LOCK", key, "waiter", 60000, "WAIT", 15000))
+
+    def test_a_standby_leaves_a_node_that_is_cut_off(self) -> None:
+        """Its node answers it all the while, and keeps it in line."""
+        with ProxiedCluster(3, **PATIENT) as cluster:
+            cluster.start()
+            with cluster[1].client() as holder, cluster[3].client() as far:
+                self.granted(holder.cmd("LOCK", "k", "holder", 60000))
+                standby = subprocess.Popen([LOCKER_CLI, "--node", f"{cluster[3].address},{cluster[2].address}",
+                                            "elect", "k", "--", "true"], stdin=subprocess.DEVNULL)
+                self.addCleanup(put_away, standby)
+                eventually(lambda: waiters_of(far) == 1, "it waits at master 3")
+                pairs = [(1, 3), (3, 1), (2, 3), (3, 2)]
+                cluster.cut(pairs, "drop")
+                cluster.reset(pairs)
+                self.granted(holder.cmd("RELEASE", "k", "holder"))
+                self.assertEqual(standby.wait(40), 0)
 
 
 if __name__ == "__main__":

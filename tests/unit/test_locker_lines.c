@@ -123,6 +123,52 @@ static void test_lines_of_a_node_that_stands_still_go_on_elsewhere(void **state)
 	assert_all_move("WAIT 3000 ASYNC IDEMPOTENT");
 }
 
+#define REACHES(masters) "%2\r\n$6\r\nquorum\r\n:2\r\n$9\r\nreachable\r\n:" masters "\r\n"
+
+static void feel_pulse(void)
+{
+	world_settle(&world);
+	world_pass(&world, 1500);
+	for (int i = 0; i < 3; i++)
+		world_settle(&world);
+}
+
+/* Danger: the key is free on the other side, and no standby becomes leader. While no node has a
+ * quorum they keep their places. */
+static void test_lines_of_a_node_that_is_cut_off_go_on_elsewhere(void **state)
+{
+	static const char *const stay[][WORLD_NODES] = {{REACHES("2"), REACHES("3")},
+		{"%0\r\n", REACHES("3")}, {REACHES("1"), REACHES("1")}};
+
+	submit_all();
+	queue_all(0, "WAIT 9000 ASYNC");
+	for (size_t i = 0; i < sizeof stay / sizeof *stay; i++) {
+		world.nodes[0].shardinfo = stay[i][0];
+		world.nodes[1].shardinfo = stay[i][1];
+		feel_pulse();
+		world_expect_nothing(&world);
+	}
+	world.nodes[1].shardinfo = REACHES("2");
+	feel_pulse();
+	assert_all_move("WAIT 3000 ASYNC IDEMPOTENT");
+}
+
+/* As those of a node that is killed. */
+static void test_lines_of_a_node_that_stops_outlast_the_trouble(void **state)
+{
+	fake_refuse(&world.nodes[1]);
+	struct fake_command *line = stand();
+	world_answer(&world, line, QUEUED("5") PUSH("5", "-NOTREADY shutting down\r\n"));
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k v 900 WAIT "),
+		"-NOTREADY shutting down\r\n");
+	world_settle(&world);
+	assert_int_equal(heard.calls, 0);
+	world_pass(&world, 250);
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k v 900 WAIT "),
+		QUEUED("6") PUSH("6", GRANT("7", "900")));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+}
+
 /* The others may miss that node for a moment, too, or be slow. */
 static void test_lines_of_a_dead_node_outlast_the_trouble(void **state)
 {
@@ -336,6 +382,8 @@ int main(void)
 		TEST(test_lines_share_a_connection),
 		TEST(test_lines_of_a_dead_node_go_on_elsewhere),
 		TEST(test_lines_of_a_node_that_stands_still_go_on_elsewhere),
+		TEST(test_lines_of_a_node_that_is_cut_off_go_on_elsewhere),
+		TEST(test_lines_of_a_node_that_stops_outlast_the_trouble),
 		TEST(test_lines_of_a_dead_node_outlast_the_trouble),
 		TEST(test_lines_of_a_dead_node_end_in_time),
 		TEST(test_lines_stay_at_a_node_that_takes_no_more_clients),
