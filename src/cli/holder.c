@@ -139,7 +139,8 @@ static void look_at_lease(struct holder *h)
 
 	h->lease = (struct lease){
 		.since = now, .valid_ns = locker_lock_remaining_ms(h->lock) * NS_PER_MS};
-	if (h->lease.valid_ns == 0)
+	/* With less than a millisecond left the library may yet extend it. */
+	if (h->lease.valid_ns == 0 && !locker_lock_valid(h->lock))
 		h->state = HOLDER_LOST;
 }
 
