@@ -83,6 +83,17 @@ static void is_free(struct follower *f)
 		set_state(f, LOCKER_NONE, (struct bytes){0});
 }
 
+static void node_is_silent(struct follower *f)
+{
+	struct locker_reply trouble;
+
+	f->node = SILENT;
+	look_in(f, SILENCE_MS);
+	reply_usage(&trouble, LOCKER_NOTREADY, "no node has a copy to tell from");
+	if (++f->silent_nodes > f->client->n_nodes)
+		report_trouble(f, &trouble);
+}
+
 static void key_reported(struct locker_client *c, struct request *r, const struct news *news)
 {
 	struct follower *f = r->context;
@@ -90,8 +101,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	f->node = IN_TOUCH;
 	look_later(f);
 	if (news->state == NEWS_LOST) {
-		f->node = SILENT;
-		look_in(f, SILENCE_MS);
+		node_is_silent(f);
 		return;
 	}
 	f->in_trouble = false;
@@ -155,16 +165,6 @@ static void watch_over(struct locker_client *c, struct request *r, const struct 
 	look_in(f, is_old ? OLD_NODES_MS : PAUSE_MS);
 }
 
-static void leave_silent_node(struct follower *f)
-{
-	struct locker_reply trouble;
-
-	reply_usage(&trouble, LOCKER_NOTREADY, "no node has a copy to tell from");
-	if (++f->silent_nodes >= f->client->n_nodes)
-		report_trouble(f, &trouble);
-	conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
-}
-
 static void look(struct locker_client *c, struct timer *t)
 {
 	struct follower *f = container_of(t, struct follower, look);
@@ -176,7 +176,7 @@ static void look(struct locker_client *c, struct timer *t)
 			look_in(f, PAUSE_MS);
 	} else if (f->node == SILENT) {
 		if (f->watch->stands)
-			leave_silent_node(f);
+			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
 	} else if (!f->asked) {
 		f->asked_token = f->token;
 		f->asked_free = f->state == LOCKER_NONE;

@@ -160,6 +160,35 @@ static void test_observer_says_that_no_node_has_a_copy(void **state)
 	assert_seen(2, LOCKER_OK, "you");
 }
 
+/* The first one that gives up on a node takes the other one along. */
+static void test_observers_of_one_connection_all_say_that(void **state)
+{
+	static const char lost[] =
+		">5\r\n$7\r\nobserve\r\n$1\r\nj\r\n$4\r\nlost\r\n_\r\n_\r\n+OK\r\n";
+	struct locker_observer *other;
+
+	assert_int_equal(
+		locker_observer_new(world.client, locker_text("j"), observer_fn, NULL, &other),
+		LOCKER_OK);
+	for (size_t turn = 0; turn <= WORLD_NODES; turn++) {
+		struct fake_command *watch[2];
+		for (int i = 0; i < 2; i++)
+			watch[i] = world_expect_start(&world, turn % WORLD_NODES, "OBSERVE ");
+		for (int i = 0; i < 2; i++) {
+			world_answer(&world, watch[i],
+				strchr(watch[i]->text, 'j')
+					? lost
+					: NEWS("$4\r\nlost\r\n_\r\n_\r\n+OK\r\n"));
+			world_settle(&world);
+			world_pass(&world, 100);
+		}
+		world_pass(&world, 4800);
+	}
+	world_settle(&world);
+	assert_seen(2, LOCKER_NOTREADY, "");
+	locker_observer_free(other);
+}
+
 static void test_observer_at_a_node_that_cannot_be_observed(void **state)
 {
 	world_answer(&world, world_expect(&world, 0, "OBSERVE k"), "-ERR unknown command\r\n");
@@ -199,6 +228,7 @@ int main(void)
 		WORLD(test_observer_finds_a_holder_again_that_its_node_had_lost),
 		WORLD(test_observer_says_once_that_nobody_can_tell),
 		WORLD(test_observer_says_that_no_node_has_a_copy),
+		WORLD(test_observers_of_one_connection_all_say_that),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
 		WORLD(test_observer_misuse),
