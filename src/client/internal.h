@@ -202,7 +202,8 @@ struct request *request_observe(struct locker_client *c, struct locker_bytes key
 /* @raw is taken over on success. */
 struct request *request_raw(
 	struct locker_client *c, struct raw *raw, int64_t wait_ms, request_fn done, void *context);
-/* VERB_PING: is the node there? VERB_REACH: LOCKER_NOQUORUM if it reaches too few masters. */
+/* VERB_PING: is the node there? VERB_REACH: LOCKER_NOQUORUM if it reaches too few masters,
+ * LOCKER_NONE if its version does not tell. */
 struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
 	request_fn done, void *context);
 /* In the background. No memory for that is no error: leases end by themselves. */

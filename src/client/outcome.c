@@ -176,14 +176,14 @@ static bool parse_good(
 	return false;
 }
 
-/* A node of an earlier version does not tell. */
-static bool is_cut_off(const struct resp_value *info)
+static enum locker_outcome reach_of(const struct resp_value *info)
 {
 	const struct resp_value *quorum = resp_map_get(info, "quorum");
 	const struct resp_value *reachable = resp_map_get(info, "reachable");
 
-	return quorum && quorum->type == RESP_INT && reachable && reachable->type == RESP_INT &&
-	       reachable->num < quorum->num;
+	if (!quorum || quorum->type != RESP_INT || !reachable || reachable->type != RESP_INT)
+		return LOCKER_NONE;
+	return reachable->num < quorum->num ? LOCKER_NOQUORUM : LOCKER_OK;
 }
 
 bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locker_reply *reply)
@@ -197,8 +197,8 @@ bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locke
 		return true;
 	}
 	reply->outcome = LOCKER_OK;
-	if (verb == VERB_REACH && is_cut_off(v))
-		reply->outcome = LOCKER_NOQUORUM;
+	if (verb == VERB_REACH)
+		reply->outcome = reach_of(v);
 	if (verb == VERB_RAW || verb == VERB_REACH)
 		return true;
 	if (verb == VERB_PING)

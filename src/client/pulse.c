@@ -41,7 +41,7 @@ static bool may_leave(const struct conn *conn)
 	if (list_empty(&conn->sent))
 		return false;
 	const struct request *r = container_of(conn->sent.next, const struct request, link);
-	return r->command.wait_ms > 0 && !r->raw->same_node;
+	return r->command.wait_ms > 0 && !r->once && !r->raw->same_node;
 }
 
 static void other_told_reach(

@@ -281,3 +281,11 @@ enum locker_outcome world_await(struct fake_world *w, const struct heard *heard)
 	assert_int_equal(heard->calls, 1);
 	return heard->reply.outcome;
 }
+
+void world_feel_pulse(struct fake_world *w)
+{
+	world_settle(w);
+	world_pass(w, 1500);
+	for (int i = 0; i < 3; i++)
+		world_settle(w);
+}

@@ -48,6 +48,8 @@ void world_step(struct fake_world *w);
 void world_settle(struct fake_world *w);
 /* On both clocks. */
 void world_pass(struct fake_world *w, int64_t ms);
+/* Until the nodes have been asked how they are, with the default answer timeout. */
+void world_feel_pulse(struct fake_world *w);
 
 /* The next command that @node gets, which has to be @text. */
 struct fake_command *world_expect(struct fake_world *w, size_t node, const char *text);
@@ -75,6 +77,9 @@ enum locker_outcome world_await(struct fake_world *w, const struct heard *heard)
 #define RELEASED                                                                                   \
 	"%4\r\n$5\r\ntoken\r\n:7\r\n$6\r\nquorum\r\n:2\r\n$5\r\nvotes\r\n:3\r\n$7\r\ncommits\r\n:" \
 	"2\r\n"
+
+/* What a node says to SHARDINFO. */
+#define REACHES(masters) "%2\r\n$6\r\nquorum\r\n:2\r\n$9\r\nreachable\r\n:" masters "\r\n"
 
 /* What a node says to LOCK ... ASYNC, and later. */
 #define QUEUED(id)       "*2\r\n+QUEUED\r\n:" id "\r\n"

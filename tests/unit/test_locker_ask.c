@@ -172,6 +172,28 @@ static void test_locker_ask_writes_what_is_left_of_a_wait(void **state)
 	assert_int_equal(await(), LOCKER_OK);
 }
 
+/* One that must not be repeated could only be ended, and the node may have its links again soon. */
+static void test_locker_ask_waits_at_a_node_that_is_cut_off(void **state)
+{
+	static const char *const words[] = {"WAITFOR", "k", ""};
+	struct locker_words more = {.repeat = LOCKER_REPEAT_NEVER, .wait_ms = 5000, .wait_at = 2};
+
+	world.nodes[0].shardinfo = REACHES("1");
+	world.nodes[1].shardinfo = REACHES("2");
+	assert_int_equal(ask(more, 3, words), LOCKER_OK);
+	struct fake_command *wait = world_expect(&world, 0, "WAITFOR k 5000");
+	world_feel_pulse(&world);
+	world_answer(&world, wait, "_\r\n");
+	assert_int_equal(await(), LOCKER_OK);
+
+	more.repeat = LOCKER_REPEAT_READ;
+	assert_int_equal(ask(more, 3, words), LOCKER_OK);
+	world_expect(&world, 0, "WAITFOR k 5000");
+	world_feel_pulse(&world);
+	world_answer(&world, world_expect(&world, 1, "WAITFOR k 3500"), "_\r\n");
+	assert_int_equal(await(), LOCKER_OK);
+}
+
 static void test_locker_ask_the_same_node(void **state)
 {
 	static const char *const words[] = {"LOCKS", "5"};
@@ -245,6 +267,7 @@ int main(void)
 		WORLD(test_locker_ask_after_a_lost_answer),
 		WORLD(test_locker_ask_writes_what_is_left_of_a_wait),
 		WORLD(test_locker_ask_the_same_node),
+		WORLD(test_locker_ask_waits_at_a_node_that_is_cut_off),
 		WORLD(test_locker_ask_nonsense),
 		WORLD(test_locker_ask_slow_nodes_have_a_second_chance),
 	};

@@ -123,34 +123,27 @@ static void test_lines_of_a_node_that_stands_still_go_on_elsewhere(void **state)
 	assert_all_move("WAIT 3000 ASYNC IDEMPOTENT");
 }
 
-#define REACHES(masters) "%2\r\n$6\r\nquorum\r\n:2\r\n$9\r\nreachable\r\n:" masters "\r\n"
-
-static void feel_pulse(void)
-{
-	world_settle(&world);
-	world_pass(&world, 1500);
-	for (int i = 0; i < 3; i++)
-		world_settle(&world);
-}
-
 /* Danger: the key is free on the other side, and no standby becomes leader. While no node has a
  * quorum they keep their places. */
 static void test_lines_of_a_node_that_is_cut_off_go_on_elsewhere(void **state)
 {
-	static const char *const stay[][WORLD_NODES] = {{REACHES("2"), REACHES("3")},
-		{"%0\r\n", REACHES("3")}, {REACHES("1"), REACHES("1")}};
+	static const char *const stay[][WORLD_NODES] = {
+		{REACHES("1"), "%0\r\n"}, {"%0\r\n", REACHES("3")}, {REACHES("1"), REACHES("1")}};
 
 	submit_all();
 	queue_all(0, "WAIT 9000 ASYNC");
 	for (size_t i = 0; i < sizeof stay / sizeof *stay; i++) {
 		world.nodes[0].shardinfo = stay[i][0];
 		world.nodes[1].shardinfo = stay[i][1];
-		feel_pulse();
+		world_feel_pulse(&world);
 		world_expect_nothing(&world);
 	}
-	world.nodes[1].shardinfo = REACHES("2");
-	feel_pulse();
-	assert_all_move("WAIT 3000 ASYNC IDEMPOTENT");
+	world.nodes[0].shardinfo = world.nodes[1].shardinfo = REACHES("2");
+	world_feel_pulse(&world);
+	world_expect_nothing(&world);
+	world.nodes[0].shardinfo = REACHES("1");
+	world_feel_pulse(&world);
+	assert_all_move("WAIT 1500 ASYNC IDEMPOTENT");
 }
 
 /* As those of a node that is killed. */
