@@ -345,16 +345,18 @@ static void check_granted(struct world *w, const struct call *call, const struct
 	w->sums.grants++;
 }
 
-/* A holder who is told that there is nothing to hold. */
+/* A holder who is told that there is nothing to hold, or that another one holds it. */
 static void check_denied(struct world *w, const struct call *call, const struct result *r)
 {
-	if (call->client >= CLIENTS_MAX || !call->own_value || r->outcome != OUT_NOTFOUND)
+	bool to_another = r->outcome == OUT_HELD && call->idempotent && !world_is_mixed(w);
+	if (call->client >= CLIENTS_MAX || !call->own_value ||
+		(r->outcome != OUT_NOTFOUND && !to_another))
 		return;
 	const struct client *c = &w->client[call->client];
 	if (c->belief.key == call->key && !c->belief.passed_on && client_believes(w, c))
 		violation(w, RUN_UNSAFE,
-			"denied: client %u holds token %" PRIu64 " of key %u and is told NOTFOUND",
-			call->client, c->belief.token, call->key);
+			"denied: client %u holds token %" PRIu64 " of key %u and is told %s",
+			call->client, c->belief.token, call->key, to_another ? "HELD" : "NOTFOUND");
 }
 
 /* A holder hears NOTOWNER only when its value is written over for good. */

@@ -371,6 +371,24 @@ static void test_idempotent_lock_finds_its_own(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the client takes its own lock for a rival's, and leaves the key shut. One of the two
+ * masters in reach has the lock, which is too few to try an extension. */
+static void test_idempotent_lock_does_not_call_its_own_held(void **state)
+{
+	for (uint32_t wait_ms = 0; wait_ms <= 3000; wait_ms += 3000) {
+		struct fixture *f = fixture_new(3, NULL);
+		fixture_lock_missed_by(f, 3, 2, "k", "x", 30000);
+		for (unsigned id = 1; id <= 2; id++) {
+			fixture_cut(f, 3, id, true);
+			fixture_link(f, 3, id, false);
+		}
+		uint64_t tag = fixture_lock_idempotent(f, 1, "k", "x", 30000, wait_ms);
+		fixture_run_ms(f, 5100);
+		assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+		fixture_free(f);
+	}
+}
+
 /* Its own lock is not a place at the end of the line. */
 static void test_idempotent_lock_passes_the_line(void **state)
 {
@@ -581,6 +599,7 @@ int main(void)
 		cmocka_unit_test(test_grant_that_ended_is_not_confirmed),
 		cmocka_unit_test(test_grant_taken_up_elsewhere_is_not_given_back),
 		cmocka_unit_test(test_idempotent_lock_finds_its_own),
+		cmocka_unit_test(test_idempotent_lock_does_not_call_its_own_held),
 		cmocka_unit_test(test_idempotent_lock_passes_the_line),
 		cmocka_unit_test(test_idempotent_lock_adopts_a_promise),
 		cmocka_unit_test(test_idempotent_lock_survives_its_first_attempt),

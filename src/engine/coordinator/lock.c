@@ -282,8 +282,16 @@ static struct failure explain(struct engine *e, const struct op *op)
 	return f;
 }
 
+/* Only an extension compares values. Until one has been refused the lock may be the client's. */
+static bool may_be_its_own(const struct op *op)
+{
+	return op->idempotent && op->adopted != OUT_NOTOWNER && op->adopted != OUT_NOTFOUND;
+}
+
 static void give_up(struct engine *e, struct op *op, enum outcome outcome)
 {
+	if (outcome == OUT_HELD && may_be_its_own(op))
+		outcome = OUT_UNKNOWN;
 	if (outcome == OUT_HELD || outcome == OUT_BUSY)
 		e->stats.refused++;
 	op_finish(e, op, outcome);

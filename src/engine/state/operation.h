@@ -129,10 +129,11 @@ struct op {
 				 * RELEASE for the last round of it; and ... */
 	struct ballot base_uid; /* ... UPDATE: the instance */
 	uint64_t backoff_ns;
-	uint64_t place;     /* LOCK WAIT: in line, over all nodes */
-	struct version b;   /* running PREPARE/ACCEPT ballot, or guard */
-	uint8_t adopted;    /* LOCK_ADOPTED: how that EXTEND has ended, enum outcome */
-	uint8_t owner;      /* LOCK WAIT: the queue owner that it has asked for a ticket; 0: none */
+	uint64_t place;   /* LOCK WAIT: in line, over all nodes */
+	struct version b; /* running PREPARE/ACCEPT ballot, or guard */
+	uint8_t adopted;  /* LOCK IDEMPOTENT: how its last EXTEND has failed, enum outcome; 0: none
+			     has */
+	uint8_t owner;    /* LOCK WAIT: the queue owner that it has asked for a ticket; 0: none */
 	uint8_t owner_lost; /* tickets.lost of that node when it did */
 	uint8_t looks;      /* LOCK WAIT, where this node is the queue owner: as ticket.tries */
 	uint8_t moves;      /* LOCK WAIT: to another queue owner, since its last attempt */

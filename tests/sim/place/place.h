@@ -108,6 +108,7 @@ enum deed {
 	LOCK,
 	LOCK_WAIT,
 	TAKE,   /* LOCK IDEMPOTENT with the value of before, if the client may have lost the lock */
+	REPEAT, /* LOCK IDEMPOTENT by the holder, as if its answer was lost */
 	RELOCK, /* LOCK with the value that the client has just released */
 	EXTEND, /* once; with `until`: every `every` ms */
 	KEEP,   /* EXTEND, if the client may have lost the lock */
@@ -135,11 +136,11 @@ enum deed {
 
 enum { WAIT_MS = 9000 }; /* of LOCK_WAIT */
 
-enum { OPERATOR = CLIENTS_MAX, OPERATOR_2, ACTORS };
+enum { OPERATOR = CLIENTS_MAX, OPERATOR_2, OPERATOR_3, ACTORS };
 
 struct act {
 	uint16_t at;  /* ms from the start, at the earliest */
-	uint8_t who;  /* client, OPERATOR or OPERATOR_2 */
+	uint8_t who;  /* a client or an operator */
 	uint8_t what; /* enum deed */
 	uint8_t node;
 	uint16_t ttl;  /* ms, unless said otherwise */

@@ -65,12 +65,13 @@ static enum op_kind kind_of(enum deed what)
 static void ask_for_lock(struct world *w, struct client *c, struct call *call, const struct act *a)
 {
 	bool again = c->maybe_locked && !c->gone_release && c->value != 0 && c->key == a->key;
-	c->belief.token = 0;
+	if (a->what != REPEAT)
+		c->belief.token = 0;
 	call->ttl_ms = a->ttl;
 	call->has_ttl = true;
 	call->wait = a->what == LOCK_WAIT;
 	call->wait_ms = call->wait ? WAIT_MS : 0;
-	if (again || a->what == TAKE) {
+	if (again || a->what == TAKE || a->what == REPEAT) {
 		call->idempotent = true;
 	} else if (a->what == RELOCK) {
 		c->gone_release = false;
@@ -143,6 +144,7 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case EXTEND:
 	case RELEASE:
 	case UPDATE:
+	case REPEAT:
 		return holds && c->belief.key == a->key;
 	case KEEP:
 	case TAKE:
@@ -327,7 +329,10 @@ static void operate(struct world *w, unsigned who)
 
 bool script_operates(void)
 {
-	return next_act(OPERATOR) != NULL || next_act(OPERATOR_2) != NULL;
+	for (unsigned who = OPERATOR; who < ACTORS; who++)
+		if (next_act(who) != NULL)
+			return true;
+	return false;
 }
 
 /* Operators look every LOOK_NS, from the time of the next act on. */
@@ -345,8 +350,8 @@ void script_operate(struct world *w)
 {
 	if (w->calm || run.start == 0)
 		return;
-	operate(w, OPERATOR);
-	operate(w, OPERATOR_2);
+	for (unsigned who = OPERATOR; who < ACTORS; who++)
+		operate(w, who);
 	if (script_operates())
 		world_push(w, next_look(w), ITEM_FAULT, 0, 0, 0);
 }
