@@ -84,7 +84,8 @@ enum locker_outcome {
 
 	/* Said by a node: */
 	LOCKER_HELD = 1,     /* LOCK: not yours; WAITRELEASE: still held when the time was over */
-	LOCKER_NOTOWNER = 2, /* held, and not with this value or token; nothing changed */
+	LOCKER_NOTOWNER = 2, /* not held with this value or token, but by another, now or a moment
+				ago; nothing changed */
 	LOCKER_NOTFOUND = 3, /* not held; nothing changed */
 	LOCKER_NOQUORUM = 4, /* too few masters. LOCK: not yours, and the key may stay blocked for
 			      * up to its ttl. Else nothing happened */

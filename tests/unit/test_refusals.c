@@ -125,6 +125,50 @@ static void stranger_hears_notowner_where_a_master_has_missed_a_write(void **sta
 	fixture_free(f);
 }
 
+/* The value is "y". Master 2 has missed that write, and master 1 has one that may come to nothing.
+ */
+static struct fixture *three_values(void)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_true(fixture_is_ok(f, fixture_update(f, 1, "a", "x", "y")));
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	fixture_lose(f, 1, 0, MSG_PREPARE);
+	uint64_t tag = fixture_update(f, 1, "a", "y", "z");
+	fixture_run_ms(f, 2100);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+	fixture_let_go(f);
+	return f;
+}
+
+/* The write that it calls another's has to be done for good. */
+static void half_a_write_does_not_make_an_idempotent_lock_anothers(void **state)
+{
+	(void)state;
+	struct fixture *f = three_values();
+	fixture_lose(f, 1, 3, MSG_EXTEND);
+	uint64_t tag = fixture_lock_idempotent(f, 1, "a", "y", 30000, 0);
+	assert_int_equal(fixture_outcome(f, tag), OUT_HELD);
+	fixture_let_go(f);
+	fixture_link(f, 1, 2, false);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 2, "a", "y", 30000)), OUT_NOTOWNER);
+	fixture_free(f);
+}
+
+static void extension_that_was_not_heard_of_is_not_called_nothing(void **state)
+{
+	(void)state;
+	struct fixture *f = three_values();
+	fixture_lose_reply(f, 3, 1, MSG_EXTEND);
+	uint64_t tag = fixture_extend(f, 1, "a", "y", 60000);
+	fixture_link(f, 1, 2, false);
+	fixture_link(f, 1, 3, false);
+	fixture_run_ms(f, 2100);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -136,6 +180,8 @@ int main(void)
 		cmocka_unit_test(idempotent_waiter_does_not_wait_behind_its_own_lock),
 		cmocka_unit_test(idempotent_waiter_stays_in_the_queue_during_a_split),
 		cmocka_unit_test(stranger_hears_notowner_where_a_master_has_missed_a_write),
+		cmocka_unit_test(half_a_write_does_not_make_an_idempotent_lock_anothers),
+		cmocka_unit_test(extension_that_was_not_heard_of_is_not_called_nothing),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,10 +72,17 @@ static bool mismatch_decided(const struct engine *e, const struct op *op)
 static bool is_half_written(
 	const struct engine *e, const struct op *op, struct ballot uid, unsigned acks)
 {
-	if (acks == 0 && !op->adopting)
+	if (acks == 0)
 		(void)round_best_uid(e, op, VERDICT_MISMATCH, &uid);
 	return e->now.fast_ns < op->deadline_ns &&
 	       acks + round_count_uid(e, op, VERDICT_MISMATCH, uid) >= e->masters.majority;
+}
+
+/* A master that has not answered may have extended. */
+static void finish_write(struct engine *e, struct op *op)
+{
+	op->prolonged |= round_outstanding(op) > 0 || op->voided;
+	op_prepare(e, op, GOAL_EXTEND);
 }
 
 /* A majority has to say so, not only a blocking set, which is smaller where their number is even: a
@@ -103,7 +110,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 	else if (!all_in && mismatch > 0 && (acks > 0 || !op->adopting))
 		return; /* the rest decides whether there is something to heal */
 	else if (is_half_written(e, op, uid, acks))
-		op_prepare(e, op, GOAL_EXTEND);
+		finish_write(e, op);
 	else if (absent + other - unsure >= enough)
 		refused(e, op, OUT_NOTOWNER);
 	else if (round_is_early(e, op))
@@ -158,7 +165,7 @@ void extend_timeout(struct engine *e, struct op *op)
 	struct ballot uid = {0};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
 	if (is_half_written(e, op, uid, acks))
-		op_prepare(e, op, GOAL_EXTEND);
+		finish_write(e, op);
 	else
 		refused(e, op, OUT_UNKNOWN);
 }

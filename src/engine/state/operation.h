@@ -88,7 +88,7 @@ struct op {
 	bool was_live; /* RELEASE: ours removed something; WAIT*: what it waits for has happened */
 	bool sent;
 	bool voided; /* a round was cut off by a change of the masters: what it did is not known */
-	bool prolonged;  /* a master has acknowledged its EXTEND */
+	bool prolonged;  /* a master has carried out its EXTEND, or may have */
 	bool may_land;   /* a RELEASE was sent */
 	bool resend;     /* RELEASE: again when enough masters are there */
 	bool kept;       /* op_keep() */
