@@ -46,7 +46,8 @@ static bool newcomer_may_have_granted(const struct shard *s, const struct peer *
 
 static bool was_silent(const struct shard *s, const struct peer *peer)
 {
-	return s->now.mclk - peer->fresh_at > attempt_ns(s) + SILENT_BEATS * HEARTBEAT_MS * PPM;
+	return s->now.mclk - peer->fresh_at >
+	       attempt_ns(s) + (uint64_t)SILENT_BEATS * HEARTBEAT_MS * PPM;
 }
 
 /* An earlier comparison would not find what the peer grants until it hears of our epoch. */

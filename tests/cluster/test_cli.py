@@ -10,7 +10,6 @@ import signal
 import socket
 import subprocess
 import threading
-import time
 
 from harness import (LOCKER_CLI, Client, Closed, Cluster, ClusterCase, RespError, TestCase, encode,
                      eventually, free_address, main)

@@ -62,7 +62,7 @@ uint64_t engine_scan(const struct engine *e, const struct engine_time *now, uint
 	w.scan_count = count;
 	for (unsigned i = 0; i < 2 && cursor < 5; i++, cursor++) {
 		char key[8];
-		snprintf(key, sizeof key, "k%d%u", e == (const void *)&w.sh[0] ? 0 : 1,
+		(void)snprintf(key, sizeof key, "k%d%u", e == (const void *)&w.sh[0] ? 0 : 1,
 			(unsigned)cursor);
 		struct scan_item item = {.key = bytes_str(key),
 			.value = bytes_str("v"),
@@ -170,7 +170,7 @@ static struct wire *new_wire(struct shard *s)
 	struct wire *x = &w.wires[i];
 	x->s = s;
 	x->link.serial = 100 + i;
-	snprintf(x->link.addr, sizeof x->link.addr, "127.0.0.1:%u", 50000 + i);
+	(void)snprintf(x->link.addr, sizeof x->link.addr, "127.0.0.1:%u", 50000 + i);
 	buf_init(&x->link.out, 0);
 	buf_init(&x->in, 0);
 	x->open = true;
@@ -255,7 +255,7 @@ static void deliver_control(void)
 void setnodes_done(const char *error)
 {
 	struct mail_setnodes_done done = {.tag = w.setnodes.tag};
-	snprintf(done.error, sizeof done.error, "%s", error);
+	(void)snprintf(done.error, sizeof done.error, "%s", error);
 	client_setnodes_done(&w.sh[w.setnodes_from], &done);
 }
 
@@ -402,7 +402,7 @@ const char *key_of(unsigned thread, const char *prefix)
 	static unsigned at;
 	char *key = keys[at++ % 8];
 	for (unsigned i = 0;; i++) {
-		snprintf(key, sizeof keys[0], "%s%u", prefix, i);
+		(void)snprintf(key, sizeof keys[0], "%s%u", prefix, i);
 		if (shard_of_hash(&w.sh[0], hash_bytes(bytes_str(key))) == thread)
 			return key;
 	}
@@ -414,7 +414,7 @@ const char *with(const char *format, const char *key)
 	static unsigned at;
 	char *to = text[at++ % 8];
 	const char *mark = strchr(format, '$');
-	snprintf(to, sizeof text[0], "%.*s%s%s", (int)(mark - format), format, key, mark + 1);
+	(void)snprintf(to, sizeof text[0], "%.*s%s%s", (int)(mark - format), format, key, mark + 1);
 	return to;
 }
 
@@ -432,7 +432,7 @@ int world_setup(void **state)
 	memset(&w, 0, sizeof w);
 	w.env.ops = &ops;
 	w.ops = calloc(OPS, sizeof *w.ops);
-	w.mesh = mailbox_mesh_new(THREADS + 1, 4 * MAIL_MAX_BYTES);
+	w.mesh = mailbox_mesh_new(THREADS + 1, (size_t)4 * MAIL_MAX_BYTES);
 	w.next = granted;
 	w.peers[1][2] = (struct peer_info){.linked = true,
 		.state = NODE_ACTIVE,
@@ -465,7 +465,7 @@ int world_setup(void **state)
 					{.id = 3, .addr = "127.0.0.1:7503"}},
 				.replicas = {{.id = 4, .addr = "127.0.0.1:7504"}}},
 			.max_clients = 3,
-			.input_max_bytes = 64 * 1024,
+			.input_max_bytes = (size_t)64 * 1024,
 			.output_max_bytes = 8 << 20,
 			.output_soft_bytes = 1 << 20,
 			.version = "0.1",

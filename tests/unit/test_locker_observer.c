@@ -150,7 +150,7 @@ static void test_observer_says_once_that_nobody_can_tell(void **state)
 /* Danger: it goes from node to node for ever, and its caller hears nothing. */
 static void test_observer_says_that_no_node_has_a_copy(void **state)
 {
-	for (size_t i = 0; i < 2 * WORLD_NODES; i++) {
+	for (size_t i = 0; i < (size_t)2 * WORLD_NODES; i++) {
 		follow(i % WORLD_NODES, NEWS("$4\r\nlost\r\n_\r\n_\r\n"));
 		assert_int_equal(seen.calls, i >= WORLD_NODES);
 		world_pass(&world, 5000);

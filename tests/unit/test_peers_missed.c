@@ -113,13 +113,13 @@ static void start_voting(struct node *n, unsigned threads)
  * since is on a bare majority, and the next step of a rolling restart loses it. */
 static void test_peers_notice_a_newcomer_that_may_have_granted(void **state)
 {
-	for (uint8_t status = NODE_ACTIVE; status <= NODE_STATUS_MAX; status++) {
+	for (unsigned status = NODE_ACTIVE; status <= NODE_STATUS_MAX; status++) {
 		bool learns_it_later = status == NODE_QUARANTINE || status == NODE_RESYNC;
 		struct node n;
 		struct raw r;
 		start_voting(&n, 2);
 		raw_connect(&r, &n, 0, 1);
-		r.h.status = status;
+		r.h.status = (uint8_t)status;
 		send_with_age(&r, 0);
 		send_with_age(&r, 0);
 		for (unsigned i = 0; i < 2; i++)
