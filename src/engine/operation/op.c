@@ -94,9 +94,18 @@ void round_reset(struct engine *e, struct op *op)
 	op->asked = op->answered = op->told = 0;
 }
 
+/* For all at once gcc takes `rep stos`, which is slow to start. */
+static inline void clear_by_lines(uint8_t *p, size_t bytes)
+{
+#pragma GCC unroll 8
+	for (size_t at = 0; at < bytes; at += 64)
+		memset(p + at, 0, bytes - at < 64 ? bytes - at : 64);
+}
+
 static void fill(const struct engine *e, struct op *op, uint32_t index, const struct op_request *r)
 {
-	memset(&op->config, 0, offsetof(struct op, text) - offsetof(struct op, config));
+	clear_by_lines((uint8_t *)op + offsetof(struct op, config),
+		offsetof(struct op, text) - offsetof(struct op, config));
 	op->index = index;
 	op->answers = e->ops.answers + (size_t)index * MASTERS_MAX;
 	op->kind = op->asked_kind = (uint8_t)r->kind;
