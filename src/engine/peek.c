@@ -96,8 +96,10 @@ UNWATCHED static const struct lease *find(const struct engine *e, uint64_t hash,
 UNWATCHED static enum peek look(
 	const struct engine *e, uint64_t hash, struct bytes key, struct peeked *ret, uint8_t *value)
 {
-	uint8_t state = byte(&e->recovery.slot_state[hash_slot(hash, e->cfg.slots)]);
-	if (state != SLOT_VOTES && state != SLOT_COPIES)
+	uint16_t slot = hash_slot(hash, e->cfg.slots);
+	uint8_t state = byte(&e->recovery.slot_state[slot]);
+	bool kept = state == SLOT_KEPT && byte((const uint8_t *)&e->recovery.slot_voted[slot]);
+	if (state != SLOT_VOTES && state != SLOT_COPIES && !kept) /* as slot_readable() */
 		return PEEK_NOTREADY;
 	const struct lease *l = find(e, hash, key);
 	if (l == NULL || (quarter(&l->flags) & LEASE_UNSEEN))

@@ -72,6 +72,18 @@ static void test_engine_peek_without_a_copy(void **state)
 	fixture_free(f);
 }
 
+static void test_engine_peek_while_the_masters_change(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "v", 10000);
+	struct engine_members before = fixture_members(f, 1), next = fixture_next(&before, 0, 3);
+	fixture_config(f, 1, &next);
+	assert_int_equal(fixture_outcome(f, fixture_read(f, 1, "k", false)), OUT_OK);
+	assert_int_equal(peek(f, 1, "k"), PEEK_HELD);
+	fixture_free(f);
+}
+
 /* ---- while somebody writes ---- */
 
 struct race {
@@ -190,6 +202,7 @@ int main(void)
 		cmocka_unit_test(test_engine_peek_sees_what_read_sees),
 		cmocka_unit_test(test_engine_peek_does_not_see_a_promise),
 		cmocka_unit_test(test_engine_peek_without_a_copy),
+		cmocka_unit_test(test_engine_peek_while_the_masters_change),
 		cmocka_unit_test(test_engine_peek_while_another_thread_steps),
 	};
 	return cmocka_run_group_tests_name("engine_peek", tests, NULL, NULL);
