@@ -82,8 +82,8 @@ static void end_waits(struct shard *s, struct client_conn *conn)
 
 static bool has_work(const struct client_conn *conn)
 {
-	return conn->feeding || conn->blocked != BLOCK_NONE || !pending_empty(conn) ||
-	       conn->look == LOOK_ASKED || !list_empty(&conn->in_line);
+	return conn->feeding || conn->resumed || conn->blocked != BLOCK_NONE ||
+	       !pending_empty(conn) || conn->look == LOOK_ASKED || !list_empty(&conn->in_line);
 }
 
 void client_settle(struct shard *s, struct client_conn *conn)

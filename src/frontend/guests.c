@@ -23,6 +23,7 @@ struct stay {
 struct guests {
 	struct stay *stays; /* as many as there may be operations; touched as needed */
 	uint32_t max, touched, used, free;
+	bool told;   /* of the stop */
 	bool ending; /* the node stops: waits were ended, and only a RELEASE is still taken */
 	bool closed; /* nothing runs any more */
 };
@@ -159,6 +160,11 @@ bool guests_drain(struct shard *s)
 	struct guests *g = s->guests;
 	if (g == NULL)
 		return true;
+	/* A call may have come between the look at the inlet and that at the mail. */
+	bool just_told = !g->told;
+	g->told = true;
+	if (just_told && inlet_has_news(s->cfg.inlet))
+		return false;
 	bool began = g->ending;
 	g->ending = true;
 	for (uint32_t i = 0; !began && i < g->touched; i++) {

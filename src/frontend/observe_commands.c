@@ -28,7 +28,9 @@ static void part_done(struct shard *s, struct client_conn *conn, uint32_t n, con
 	if (--slot->parts_left > 0)
 		return;
 	struct buf *b = reply_open(s, conn, n, ERROR_MAX_BYTES);
-	if (b != NULL && slot->failed != 0)
+	if (b != NULL && slot->failed == OUT_NOTREADY)
+		reply_ending(s, b);
+	else if (b != NULL && slot->failed != 0)
 		resp_error(b, "LIMIT too many observers on this node; keys named last may not be "
 			      "observed, UNOBSERVE those you can do without");
 	else if (b != NULL)
@@ -179,7 +181,7 @@ void observers_stop(struct shard *s, struct client_conn *conn)
 		uint32_t slot = call->slot;
 		observer_stop(s, call);
 		if (unanswered && !conn->closing)
-			part_done(s, conn, slot, NULL);
+			part_done(s, conn, slot, &(struct result){.outcome = OUT_NOTREADY});
 	}
 }
 

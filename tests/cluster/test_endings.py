@@ -10,6 +10,7 @@ from harness import (
 
 CLIENTS = 40
 PIPELINE = 300
+IDLE_S = 1.1  # after so long without a request a node that stops closes the connection at once
 LAST_WORDS_S = 0.15  # for so long a node that stops hears a client that has fallen silent
 
 
@@ -134,6 +135,19 @@ class Stops(TestCase):
                 self.assertEqual(client.read().word, "NOTREADY")
                 self.assertTrue(client.at_end())
                 self.assertEqual(cluster[1].wait_exit(), 0)
+
+    def test_stop_runs_what_has_waited_behind_a_wait(self) -> None:
+        with Cluster(1, **PATIENT) as cluster, cluster[1].client() as holder, cluster[1].client() as client:
+            self.assertIsInstance(holder.cmd("LOCK", "k", "holder", 60000), list)
+            self.assertIsInstance(client.cmd("LOCK", "own", "me", 60000), list)
+            client.send_raw(encode("LOCK", "k", "me", 60000, "WAIT", 3600000) + encode("RELEASE", "k", "me") +
+                            encode("RELEASE", "own", "me"))
+            cluster[1].wait_waiters(1)
+            time.sleep(IDLE_S)
+            cluster[1].send_signal(signal.SIGTERM)
+            self.assertEqual([client.read().word, client.read().word], ["NOTREADY", "NOTOWNER"])
+            self.assertIn(b"token", as_map(client.read()))
+            self.assertEqual(cluster[1].wait_exit(), 0)
 
 
 if __name__ == "__main__":

@@ -203,6 +203,7 @@ static void test_observe_while_the_node_shuts_down(void **state)
 	turns(3);
 	assert_false(x->open);
 	assert_false(y->open);
+	expect_start(y, "-NOTREADY "); /* OK says that the state has come */
 	assert_int_equal(w.cancelled, 2);
 	assert_int_equal(w.sh[0].clients->observers + w.sh[0].clients->calls_used, 0);
 }

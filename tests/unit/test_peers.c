@@ -6,6 +6,8 @@
 
 #include "base/log.h"
 #include "base/prng.h"
+#include "frontend/frontend.h"
+#include "mail/inlet.h"
 #include "peers_world.h"
 
 static void expect_link_event(struct engine *e, unsigned at, bool up)
@@ -612,6 +614,37 @@ static void test_shard_says_once_that_it_is_drained(void **state)
 	node_fini(&n);
 }
 
+static void guest_hears(const struct guest *guest, const struct result *r)
+{
+}
+
+/* The shard loses its processor between its look at the inlet and that at the mail. */
+static void test_shard_runs_a_call_that_came_just_before_the_stop(void **state)
+{
+	const struct guest_call call = {.guest.answer = guest_hears, .op.kind = OP_EXTEND};
+	struct bytes record = bytes_of(&call, sizeof call);
+	struct node n;
+	node_init(&n, 1, 1);
+	struct thread *t = &n.thread[0];
+	struct inlet *inlet = t->shard->cfg.inlet = inlet_new(1 << 16);
+	t->shard->cfg.engine.max_ops = 1;
+	assert_true(guests_init(t->shard));
+	node_loops(&n, 1);
+	assert_int_equal(inlet_put(inlet, &record, 1), 0);
+	control_mail(&n, 0, MAIL_DRAIN, "", 0);
+	mailbox_collect(t->shard->mail);
+	t->handler.work(t->shard);
+	t->handler.publish(t->shard);
+	node_loops(&n, 1);
+	const struct engine *e = engine_of(&n, 0);
+	unsigned ops = 0;
+	for (unsigned i = 0; i < e->seen_n; i++)
+		ops += e->seen[i].type == EV_OP;
+	assert_int_equal(ops, 1);
+	node_fini(&n);
+	inlet_free(inlet);
+}
+
 static void test_shard_waits_a_moment_for_the_last_rounds(void **state)
 {
 	struct node n;
@@ -692,6 +725,7 @@ int main(void)
 		T(test_peers_drop_a_link_that_takes_nothing),
 		T(test_shard_passes_control_mail_to_the_engine),
 		T(test_shard_says_once_that_it_is_drained),
+		T(test_shard_runs_a_call_that_came_just_before_the_stop),
 		T(test_shard_waits_a_moment_for_the_last_rounds),
 		T(test_shard_bounds_ticks_and_wakes_sleepers),
 		T(test_shard_closes_frames_begun_after_work),
