@@ -106,7 +106,8 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	}
 	f->in_trouble = false;
 	f->silent_nodes = 0;
-	if (news->state == NEWS_HELD && has_ended(f, news->token)) {
+	bool is_earlier = news->token > 0 && news->token < f->token && f->state == LOCKER_OK;
+	if (is_earlier || (news->state == NEWS_HELD && has_ended(f, news->token))) {
 		/* Only one node's copy had run out: or this one has missed the release. */
 		f->node = BEHIND;
 		look_in(f, 0);
@@ -133,8 +134,12 @@ static void majority_replied(
 
 	f->asked = NULL;
 	/* The node that is followed was faster. */
-	if (f->token != f->asked_token || f->node == SILENT || (f->node != BEHIND && !f->thorough))
+	if (f->token != f->asked_token || f->node == SILENT ||
+		(f->node != BEHIND && !f->thorough)) {
+		if (f->look.slot == 0 && f->node != SILENT && (f->node == BEHIND || f->thorough))
+			look_in(f, 0); /* it was due meanwhile */
 		return;
+	}
 	if (known)
 		f->in_trouble = false;
 	else

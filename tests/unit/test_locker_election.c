@@ -314,6 +314,18 @@ static void test_election_followed_at_another_node(void **state)
 	assert_leader(NULL, 0, 3);
 }
 
+/* Danger: that node hears neither of the leader nor of its end, and it leads for ever. */
+static void test_election_followed_at_a_node_with_an_earlier_term(void **state)
+{
+	refollow();
+	follow(0, GRANTED("you", "9"));
+	fake_refuse(&world.nodes[0]);
+	follow(1, GRANTED("old", "8"));
+	world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), "_\r\n");
+	world_settle(&world);
+	assert_leader(NULL, 0, 2);
+}
+
 static void test_election_believes_no_impossible_numbers(void **state)
 {
 	refollow();
@@ -441,6 +453,7 @@ int main(void)
 		TEST(test_election_at_a_node_that_cannot_be_followed),
 		TEST(test_election_freed_in_its_own_callback),
 		TEST(test_election_deposed_by_another_thread_before_it_is_told),
+		TEST(test_election_followed_at_a_node_with_an_earlier_term),
 		TEST(test_election_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_election", tests, NULL, NULL);

@@ -117,6 +117,21 @@ static void test_observer_asks_a_majority_now_and_then(void **state)
 	assert_seen(3, LOCKER_OK, "you");
 }
 
+/* Danger: the next question is due while one is under way, and none is ever asked again. */
+static void test_observer_asks_again_after_an_answer_that_was_overtaken(void **state)
+{
+	struct fake_command *watch = follow(0, GRANTED("you", "9"));
+
+	world_pass(&world, 2000);
+	struct fake_command *ask = world_expect(&world, 0, "HOLDER k QUORUM");
+	world_answer(&world, watch, GRANTED("she", "10") IS_FREE);
+	world_settle(&world);
+	world_answer(&world, ask, HOLDER("you", "9"));
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), "_\r\n");
+	world_settle(&world);
+	assert_seen(3, LOCKER_NONE, "");
+}
+
 /* The node was cut off for a lease, and its copy ran out. The danger: nobody, for the whole term.
  */
 static void test_observer_finds_a_holder_again_that_its_node_had_lost(void **state)
@@ -229,6 +244,7 @@ int main(void)
 		WORLD(test_observer_says_once_that_nobody_can_tell),
 		WORLD(test_observer_says_that_no_node_has_a_copy),
 		WORLD(test_observers_of_one_connection_all_say_that),
+		WORLD(test_observer_asks_again_after_an_answer_that_was_overtaken),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
 		WORLD(test_observer_misuse),
