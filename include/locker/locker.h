@@ -381,7 +381,9 @@ LOCKER_API void locker_lock_hold_at_least(struct locker_lock *lock, int64_t ms);
 
 /* A lock that is held, or being taken, is given up: that is sent and not waited for (its lease ends
  * in any case). on_event is not called any more (one that another thread is in is waited for);
- * operations under way are called back with LOCKER_CLOSED. NULL is fine. */
+ * operations under way are called back with LOCKER_CLOSED. But one whose answer has been read is
+ * called back with that, also with LOCKER_OK: its callback has to know that the lock is freed. NULL
+ * is fine. */
 LOCKER_API void locker_lock_free(struct locker_lock *lock);
 
 /* Take the lock, standing in line for at most @wait_ms. LOCKER_OK: it is held, and valid now;

@@ -71,7 +71,7 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 							    : "greeting";
 	int64_t ns = greeting_ns(conn);
 
-	conn->slow |= ns < c->connect_ns;
+	conn->slow |= conn->hurried || ns < c->connect_ns;
 	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, (long long)(ns / NS_PER_MS));
 }
 
@@ -244,16 +244,20 @@ static void hurry(struct conn *conn, const struct request *r)
 {
 	struct locker_client *c = conn->client;
 	int64_t half_ns = (r->end_ns - c->now_ns) / 2;
-	int64_t at_ns = c->now_ns + (half_ns < r->answer_ns ? half_ns : r->answer_ns);
+	int64_t ns = r->answer_ns * (conn->failures < c->n_nodes ? 1 : PATIENCE_GROWTH);
+	int64_t at_ns = c->now_ns + (half_ns < ns ? half_ns : ns);
 
-	if (tries_left(conn) > 1 && at_ns < conn->timer.at_ns)
-		timer_set(&c->timers, &conn->timer, at_ns);
+	if (tries_left(conn) <= 1 || at_ns >= conn->timer.at_ns)
+		return;
+	conn->hurried = true;
+	timer_set(&c->timers, &conn->timer, at_ns);
 }
 
 static void wait_for_greeting(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
 
+	conn->hurried = false;
 	timer_set(&c->timers, &conn->timer, c->now_ns + greeting_ns(conn));
 	for (struct list *l = conn->queued.next; l != &conn->queued; l = l->next)
 		hurry(conn, container_of(l, struct request, link));
@@ -388,6 +392,20 @@ static void retire(struct conn *conn)
 		struct conn *other = container_of(l, struct conn, link);
 		if (other->lane == conn->lane && other->node == conn->node)
 			other->retired |= other->direct || conn->direct;
+	}
+}
+
+void conn_leave_node(const struct conn *conn)
+{
+	const struct locker_client *c = conn->client;
+
+	if (conn->direct || c->n_nodes == 1)
+		return;
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *other = container_of(l, struct conn, link);
+		if (other->node == conn->node && other->state == CONN_READY &&
+			lane_is_direct(other->lane))
+			retire(other);
 	}
 }
 

@@ -148,6 +148,8 @@ enum lane {
 
 /* ---- requests ---- */
 
+enum { PATIENCE_GROWTH = 4 }; /* after a round in which no node was quick enough */
+
 struct request;
 /* Under the mutex; @reply is valid during the call. The request is freed afterwards. */
 typedef void (*request_fn)(
@@ -261,6 +263,7 @@ struct conn {
 	enum locker_outcome failure; /* of the tries since the last success */
 	int fd;
 	enum lane lane;
+	bool hurried;    /* this node has less time to greet than usual */
 	bool retired;    /* takes no new requests */
 	bool greeted;    /* CONN_GREETING: and has yet to tell of its threads */
 	bool direct;     /* to one thread of the node, beside an ordinary one */
@@ -303,6 +306,8 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 /* The node cannot serve @r: later requests go elsewhere too, while this connection serves what it
  * has. */
 void conn_pass_over(struct conn *conn, struct request *r);
+/* It has not answered in time: later requests of the other lanes do not wait for it, too. */
+void conn_leave_node(const struct conn *conn);
 /* @v is the greeting. False: the connection has failed. */
 bool conn_greeted(struct conn *conn, const struct resp_value *v);
 void conn_connect(struct conn *conn);

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "client/raw.h"
 
-enum { WORDS_MAX = 8, PATIENCE_GROWTH = 4 };
+enum { WORDS_MAX = 8 };
 
 static bool waits(const struct request *r)
 {

@@ -18,8 +18,10 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 		request_take_off(r);
 	}
 	/* Answers come in order: without this one there are none behind it. */
-	if (was_sent)
+	if (was_sent) {
+		conn_leave_node(conn);
 		conn_fail(conn, LOCKER_CONNECT, "no answer in time");
+	}
 	if (over)
 		request_fail(c, r, LOCKER_CONNECT, why);
 	else if (!was_sent)

@@ -611,6 +611,34 @@ static void test_lock_released_where_a_node_does_not_greet(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
 }
 
+/* Danger: each living node is left before its greeting, and only the dead one gets the time. */
+static void test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text("k"),
+		.value = locker_text("v"),
+		.ttl_ms = 900,
+		.extend = true,
+		.risk_ms = 590};
+
+	locker_lock_free(lock);
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	acquire();
+	fake_refuse(&world.nodes[1]);
+	world.nodes[0].silent = true;
+	world_pass(&world, 300);
+	world_settle(&world);
+	world_pass(&world, 51);
+	world_settle(&world);
+	size_t conns = world.nodes[0].n_conns;
+	world_pass(&world, 150);
+	world_settle(&world);
+	assert_int_equal(world.nodes[0].n_conns, conns);
+	world.nodes[0].silent = false;
+	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
+	world_settle(&world);
+	assert_true(locker_lock_remaining_ms(lock) > 800);
+}
+
 /* The danger: the repeated LOCK finds the grant before this one, which has the same value, and the
  * RELEASE of that grant is still on its way. */
 static void test_lock_with_a_given_value_takes_up_no_earlier_grant(void **state)
@@ -723,6 +751,7 @@ int main(void)
 		TEST(test_lock_with_a_shared_value_is_asked_for_once),
 		TEST(test_lock_leaves_an_idle_loop_alone),
 		TEST(test_lock_patience_grows_when_all_nodes_are_slow),
+		TEST(test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly),
 		TEST(test_lock_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_lock", tests, NULL, NULL);

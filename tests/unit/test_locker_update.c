@@ -200,6 +200,20 @@ static void test_update_leaves_time_to_extend(void **state)
 	assert_int_equal(locker_lock_remaining_ms(lock), 899);
 }
 
+/* Danger: the update has used up half of the lease there, and the extension the rest. */
+static void test_update_takes_extensions_along_from_a_node_that_hangs(void **state)
+{
+	world_pass(&world, 300);
+	exchange("EXTEND k v 900 TOKEN 7", GRANT("7", "899"));
+	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
+	world_expect(&world, 0, "UPDATE k v w TOKEN 7");
+	world_pass(&world, 225);
+	world_answer(&world, world_expect(&world, 1, "UPDATE k v w TOKEN 7"), GRANT("7", "600"));
+	world_settle(&world);
+	world_pass(&world, 100);
+	world_answer(&world, world_expect(&world, 1, "EXTEND k w 900 TOKEN 7"), GRANT("7", "899"));
+}
+
 static void test_update_waits_for_an_extension(void **state)
 {
 	world_pass(&world, 300);
@@ -240,6 +254,7 @@ int main(void)
 		TEST(test_update_unknown_to_the_end),
 		TEST(test_update_freed_with_two_values),
 		TEST(test_update_leaves_time_to_extend),
+		TEST(test_update_takes_extensions_along_from_a_node_that_hangs),
 		TEST(test_update_waits_for_an_extension),
 		TEST(test_update_misuse),
 	};
