@@ -59,7 +59,7 @@ static void test_observe_tells_the_present_and_then_all(void **state)
 	char text[128];
 	const char *here = key_of(0, "h"), *there = key_of(1, "t");
 	w.defer = true;
-	snprintf(text, sizeof text, "OBSERVE %s %s %s", here, there, here);
+	(void)snprintf(text, sizeof text, "OBSERVE %s %s %s", here, there, here);
 	queue(x, text);
 	queue(x, "PING");
 	feed(x);
@@ -73,7 +73,7 @@ static void test_observe_tells_the_present_and_then_all(void **state)
 	happen(there, seen(OBSERVED_GRANTED, "w", 9));
 	turns(2);
 	char expected[1024];
-	snprintf(expected, sizeof expected,
+	(void)snprintf(expected, sizeof expected,
 		PUSH("2\r\nh0", "7\r\ngranted", "$1\r\nv", ":7")
 			PUSH("2\r\nh0", "7\r\nupdated", "$0\r\n", ":7") PUSH(
 				"%zu\r\n%s", "7\r\ngranted", "$1\r\nw", ":9") "+OK\r\n+PONG\r\n",
@@ -82,7 +82,7 @@ static void test_observe_tells_the_present_and_then_all(void **state)
 	happen(there, seen(OBSERVED_EXPIRED, "", 9));
 	happen(here, seen(OBSERVED_LOST, "", 0));
 	turns(2);
-	snprintf(expected, sizeof expected,
+	(void)snprintf(expected, sizeof expected,
 		PUSH("2\r\nh0", "4\r\nlost", "_", "_") PUSH("%zu\r\n%s", "7\r\nexpired", "_", ":9"),
 		strlen(there), there);
 	expect(x, expected);
@@ -118,7 +118,7 @@ static void test_unobserve_ends_them(void **state)
 	char text[128];
 	const char *a = key_of(0, "a"), *b = key_of(0, "b"), *far = key_of(1, "far");
 	w.next = seen(OBSERVED_RELEASED, "", 0);
-	snprintf(text, sizeof text, "OBSERVE %s %s %s", a, b, far);
+	(void)snprintf(text, sizeof text, "OBSERVE %s %s %s", a, b, far);
 	say(x, text);
 	turns(3);
 	forget(x);
@@ -157,7 +157,7 @@ static void test_observers_are_limited(void **state)
 	char text[16];
 	w.next = seen(OBSERVED_RELEASED, "", 0);
 	for (unsigned i = 0; i < OBSERVERS_MAX; i++) {
-		snprintf(text, sizeof text, "OBSERVE k%u", i);
+		(void)snprintf(text, sizeof text, "OBSERVE k%u", i);
 		say(x, text);
 		turns(2);
 		expect_start(x, ">5");

@@ -249,7 +249,7 @@ static void test_peers_beat_when_quiet_and_drop_the_silent(void **state)
 		node_loops(&n, 3);
 		assert_true(raw_receive(&r, &h));
 		assert_int_equal(h.mclk, node_ns(&n));
-		assert_int_equal(h.held_ns, i * 100 * MS / 13 * 11); /* it echoes the handshake */
+		assert_int_equal(h.held_ns, 100 * MS * i / 13 * 11); /* it echoes the handshake */
 		assert_false(raw_receive(&r, &h));
 	}
 	assert_false(r.end->closed);
@@ -458,13 +458,13 @@ static void test_peers_count_time_in_a_mailbox_as_age(void **state)
 	uint64_t birth_ns = world_ns;
 	/* The link's thread has a younger echo when it comes to the message. */
 	world_ns += 400 * MS;
-	r.h.mclk = world_ns + RAW_ID * 1000000 * MS;
+	r.h.mclk = world_ns + 1000000 * MS * RAW_ID;
 	r.h.echo_mclk = node_ns(&n);
 	raw_send(&r);
 	thread_loop(&n.thread[0]);
 	assert_true(raw_receive(&r, &h));
 	assert_int_equal(h.count, 1);
-	uint64_t peer_now = world_ns + RAW_ID * 1000000 * MS;
+	uint64_t peer_now = world_ns + 1000000 * MS * RAW_ID;
 	assert_true(peer_now - h.echo_mclk - h.held_ns >= world_ns - birth_ns);
 	assert_true(peer_now - h.echo_mclk - h.held_ns <= world_ns - birth_ns + MS);
 
