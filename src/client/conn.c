@@ -71,7 +71,8 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 							    : "greeting";
 	int64_t ns = greeting_ns(conn);
 
-	conn->slow |= conn->hurried || ns < c->connect_ns;
+	conn->slow |= !conn->hurried && ns < c->connect_ns;
+	conn->cut_short |= conn->hurried;
 	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, (long long)(ns / NS_PER_MS));
 }
 
@@ -233,7 +234,8 @@ static size_t tries_left(const struct conn *conn)
 {
 	size_t max = conn->lane == LANE_PULSE ? 1 : conn->client->n_nodes;
 
-	if (conn->slow)
+	/* The last node of the first round keeps all its time, though others were cut short. */
+	if (conn->slow || (conn->cut_short && conn->failures >= max))
 		max *= 2;
 	return conn->failures < max ? max - conn->failures : 0;
 }
@@ -517,7 +519,7 @@ bool conn_greeted(struct conn *conn, const struct resp_value *v)
 	timer_cancel(&c->timers, &conn->timer);
 	conn->state = CONN_READY;
 	conn->failures = 0;
-	conn->slow = false;
+	conn->slow = conn->cut_short = false;
 	conn->why[0] = '\0';
 	if (conn->lane != LANE_PULSE && !conn->direct)
 		c->preferred = conn->node;

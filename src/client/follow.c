@@ -98,9 +98,13 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 {
 	struct follower *f = r->context;
 
+	/* It says so again to each newcomer of this connection. */
+	if (news->state == NEWS_LOST && f->node == SILENT && f->silent_attempt == r->attempts)
+		return;
 	f->node = IN_TOUCH;
 	look_later(f);
 	if (news->state == NEWS_LOST) {
+		f->silent_attempt = r->attempts;
 		node_is_silent(f);
 		return;
 	}
@@ -164,6 +168,7 @@ static void watch_over(struct locker_client *c, struct request *r, const struct 
 	bool is_old = reply->outcome == LOCKER_REFUSED;
 
 	f->watch = NULL;
+	f->silent_attempt = 0;
 	if (is_old && f->state != LOCKER_REFUSED)
 		set_state(f, LOCKER_REFUSED, (struct bytes){0});
 	report_trouble(f, reply);

@@ -21,7 +21,8 @@ struct follower {
 	bool asked_free; /* the end of that lock had been reported by then */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
-	size_t silent_nodes; /* that have said, one after another, that they have no copy */
+	size_t silent_nodes;     /* that have said, one after another, that they have no copy */
+	unsigned silent_attempt; /* of watch, when the last of them did; 0: none */
 	struct timer look;
 	enum locker_outcome state; /* LOCKER_OK: held, LOCKER_NONE; else why it is not known */
 	uint64_t token;            /* of the latest holder that was reported */

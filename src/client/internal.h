@@ -263,7 +263,8 @@ struct conn {
 	enum locker_outcome failure; /* of the tries since the last success */
 	int fd;
 	enum lane lane;
-	bool hurried;    /* this node has less time to greet than usual */
+	bool hurried;    /* this node has less time to greet than usual ... */
+	bool cut_short;  /* ... and one has not done it in that time */
 	bool retired;    /* takes no new requests */
 	bool greeted;    /* CONN_GREETING: and has yet to tell of its threads */
 	bool direct;     /* to one thread of the node, beside an ordinary one */

@@ -639,6 +639,22 @@ static void test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly(vo
 	assert_true(locker_lock_remaining_ms(lock) > 800);
 }
 
+static void test_lock_kept_where_one_node_hangs_and_the_other_greets_slowly(void **state)
+{
+	acquire();
+	world.nodes[0].silent = world.nodes[1].silent = true;
+	world_pass(&world, 300);
+	world_settle(&world);
+	world_pass(&world, 226);
+	world_settle(&world);
+	world_pass(&world, 300);
+	world_settle(&world);
+	world.nodes[1].silent = false;
+	world_answer(&world, world_expect(&world, 1, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
+	world_settle(&world);
+	assert_true(locker_lock_remaining_ms(lock) > 800);
+}
+
 /* The danger: the repeated LOCK finds the grant before this one, which has the same value, and the
  * RELEASE of that grant is still on its way. */
 static void test_lock_with_a_given_value_takes_up_no_earlier_grant(void **state)
@@ -752,6 +768,7 @@ int main(void)
 		TEST(test_lock_leaves_an_idle_loop_alone),
 		TEST(test_lock_patience_grows_when_all_nodes_are_slow),
 		TEST(test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly),
+		TEST(test_lock_kept_where_one_node_hangs_and_the_other_greets_slowly),
 		TEST(test_lock_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_lock", tests, NULL, NULL);

@@ -175,6 +175,23 @@ static void test_observer_says_that_no_node_has_a_copy(void **state)
 	assert_seen(2, LOCKER_OK, "you");
 }
 
+/* Each newcomer makes the node say it again, to all that follow the key. */
+static void test_observer_counts_a_node_without_a_copy_once(void **state)
+{
+	static const char lost[] = NEWS("$4\r\nlost\r\n_\r\n_\r\n");
+	struct fake_command *watch = follow(0, lost);
+
+	for (int i = 0; i < 4; i++) {
+		world_pass(&world, 1000);
+		world_answer(&world, watch, lost);
+		world_settle(&world);
+	}
+	assert_int_equal(seen.calls, 0);
+	world_pass(&world, 1000);
+	follow(1, GRANTED("you", "9"));
+	assert_seen(1, LOCKER_OK, "you");
+}
+
 /* The first one that gives up on a node takes the other one along. */
 static void test_observers_of_one_connection_all_say_that(void **state)
 {
@@ -245,6 +262,7 @@ int main(void)
 		WORLD(test_observer_says_that_no_node_has_a_copy),
 		WORLD(test_observers_of_one_connection_all_say_that),
 		WORLD(test_observer_asks_again_after_an_answer_that_was_overtaken),
+		WORLD(test_observer_counts_a_node_without_a_copy_once),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
 		WORLD(test_observer_misuse),
