@@ -14,6 +14,7 @@ struct gather {
 	unsigned left;      /* shards */
 	struct tally tally;
 	struct buf text;
+	struct buf begun[THREADS_MAX]; /* by shard: records of several shards arrive in turn */
 };
 
 /* Followed by text_bytes of text; the tally counts in the last one of a shard. */
@@ -34,6 +35,8 @@ _Static_assert(sizeof(struct mail_answer) <= MAIL_MAX_BYTES / 2, "room for text 
 static void gather_free(struct gather *g)
 {
 	buf_fini(&g->text);
+	for (unsigned i = 0; i < THREADS_MAX; i++)
+		buf_fini(&g->begun[i]);
 	free(g);
 }
 
@@ -551,17 +554,21 @@ static void send_answer(struct shard *s, unsigned to, const struct ask *ask)
 	} while (!last);
 }
 
-static void take_answer(struct shard *s, const void *body, size_t bytes)
+static void take_answer(struct shard *s, unsigned from, const void *body, size_t bytes)
 {
 	const struct mail_answer *m = body;
 	CHECK(bytes >= sizeof *m && bytes == sizeof *m + m->text_bytes);
 	struct call *call = call_of_tag(s, m->tag);
 	CHECK(call != NULL && call->gather != NULL);
 	struct gather *g = call->gather;
-	if (buf_append(&g->text, m + 1, m->text_bytes) != 0)
+	struct buf *begun = &g->begun[from];
+	if (buf_append(begun, m + 1, m->text_bytes) != 0)
 		g->tally.failed = true;
 	if (m->last == 0)
 		return;
+	if (buf_append(&g->text, begun->data, begun->len) != 0)
+		g->tally.failed = true;
+	buf_fini(begun);
 	gather_add(g, &m->tally);
 	if (g->left == 0)
 		gather_finish(s, call);
@@ -575,6 +582,6 @@ void gather_mail(struct shard *s, unsigned from, uint16_t type, const void *body
 		send_answer(s, from, body);
 	} else {
 		CHECK(type == MAIL_GATHERED);
-		take_answer(s, body, bytes);
+		take_answer(s, from, body, bytes);
 	}
 }

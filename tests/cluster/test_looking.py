@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Looking on, and taking a lock away: LOCKS, BREAK, STATS, SHARDINFO, OBSERVE, and `locker list`,
 `break`, `stats`, over real nodes of several threads."""
+import contextlib
 import json
 import subprocess
 
@@ -182,6 +183,17 @@ class Looking(ClusterCase):
             self.assertEqual(info[b"address"].decode(), self.cluster[1].address)
             seen.add(info[b"shard"])
         self.assertEqual(seen, {0, 1})
+
+    def test_long_answers_of_several_threads_are_not_mixed(self) -> None:
+        """Each thread sends its part in pieces, and the pieces arrive in turn."""
+        with Cluster(1, threads=4) as cluster, contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(cluster[1].client()) for _ in range(600)]
+            for client in clients:
+                self.assertEqual(client.cmd("CLIENT", "SETNAME", "n" * 60), b"OK")
+            for client in clients[:20]:
+                lines = client.cmd("CLIENT", "LIST").splitlines()
+                self.assertGreaterEqual(len(lines), len(clients))
+                self.assertEqual([line for line in lines if line.rfind(b"id=") != 0], [])
 
     def test_a_port_for_each_thread(self):
         with Cluster(1, threads=2, shard_ports=True) as cluster:
