@@ -466,6 +466,11 @@ static void close_strangers(struct shard *s)
 	}
 }
 
+static bool has_read_out(const struct shard *s, const struct client_conn *conn)
+{
+	return client_unsent_bytes(conn) <= s->cfg.output_soft_bytes / 2;
+}
+
 static void wake_read_outs(struct shard *s)
 {
 	struct list *slow = &s->clients->slow;
@@ -473,7 +478,7 @@ static void wake_read_outs(struct shard *s)
 	for (struct list *at = slow->next; at != slow; at = next) {
 		next = at->next;
 		struct client_conn *conn = container_of(at, struct client_conn, waiting);
-		if (client_unsent_bytes(conn) <= s->cfg.output_soft_bytes / 2)
+		if (has_read_out(s, conn))
 			client_block(s, conn, BLOCK_TURN);
 	}
 }
@@ -514,6 +519,10 @@ uint64_t clients_wait_ns(const struct shard *s)
 	wait = corked < wait ? corked : wait;
 	if (!list_empty(&c->ready))
 		return 0;
+	/* With epoll the output leaves at the end of a turn, and no event follows. */
+	for (const struct list *at = c->slow.next; at != &c->slow; at = at->next)
+		if (has_read_out(s, container_of(at, const struct client_conn, waiting)))
+			return 0;
 	(void)login_overdue(s, &wait);
 	if (list_empty(&c->partial))
 		return wait;

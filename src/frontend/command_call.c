@@ -201,8 +201,11 @@ void op_launch(struct shard *s, struct call *call, struct event *ev)
 {
 	struct op_request *op = &ev->op;
 	sign(s, call->conn, call_tag(s, call), op);
-	/* What is granted there when its client leaves here would be nobody's. */
-	op->receipt = op->kind == OP_LOCK && op->wait && call->shard != s->cfg.index;
+	/* What is granted there when its client leaves here would be nobody's. So would what is
+	 * granted to a command that has waited behind another one, if its machine has gone
+	 * meanwhile. */
+	op->receipt = op->kind == OP_LOCK && op->wait &&
+		      (call->shard != s->cfg.index || presence_doubted(s, call->conn));
 	if (s->cfg.log_locks != NULL)
 		lock_log_begin(s, call, op);
 	if (call->shard == s->cfg.index)
@@ -309,8 +312,9 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 			WAITS_MAX);
 		return RUN_DONE;
 	}
-	/* What the log is told is kept with the call. */
-	bool at_once = shard == s->cfg.index && options.note == NULL && s->cfg.log_locks == NULL;
+	/* What the log is told is kept with the call, and so is a grant that is held back. */
+	bool at_once = shard == s->cfg.index && options.note == NULL && s->cfg.log_locks == NULL &&
+		       !(waits && presence_doubted(s, conn));
 	if (at_once) {
 		const struct call *next = next_call(rq->c);
 		if (next == NULL)

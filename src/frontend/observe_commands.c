@@ -51,7 +51,8 @@ static void push(struct shard *s, const struct call *call, const struct result *
 	static const char head[] = ">5\r\n$7\r\nobserve\r\n";
 	struct client_conn *conn = call->conn;
 	bool has_value = r->event == OBSERVED_GRANTED || r->event == OBSERVED_UPDATED;
-	if (!reply_room(s, conn, ERROR_MAX_BYTES + call->key_bytes + r->value.len))
+	/* The command that runs may count on room for its reply. */
+	if (!reply_room(s, conn, (size_t)2 * ERROR_MAX_BYTES + call->key_bytes + r->value.len))
 		return;
 	struct buf *b = &conn->link->out;
 	(void)!buf_append(b, head, sizeof head - 1);

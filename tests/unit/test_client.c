@@ -131,7 +131,7 @@ static void test_client_pending_replies_are_bounded(void **state)
 	x->s->clients->calls_max = 4 * PENDING_MAX;
 	w.defer = true;
 	for (unsigned i = 0; i < N; i++) {
-		snprintf(text, sizeof text, "SET %s%u v NX PX 1000", "key", i);
+		(void)snprintf(text, sizeof text, "SET %s%u v NX PX 1000", "key", i);
 		queue(x, text);
 	}
 	queue(x, "PING");
@@ -157,7 +157,7 @@ static void test_client_gives_a_long_ring_back(void **state)
 	char text[64];
 	w.defer = true;
 	for (unsigned i = 0; i < 600; i++) {
-		snprintf(text, sizeof text, "SET key%u v NX PX 1000", i);
+		(void)snprintf(text, sizeof text, "SET key%u v NX PX 1000", i);
 		queue(x, text);
 	}
 	feed(x);
@@ -185,7 +185,7 @@ static void test_client_deep_pipeline_leaves_room_for_others(void **state)
 	x->s->clients->calls_max = CALLS;
 	w.defer = true;
 	for (unsigned i = 0; i < MANY; i++) {
-		snprintf(text, sizeof text, "SET key%u v NX PX 1000", i);
+		(void)snprintf(text, sizeof text, "SET key%u v NX PX 1000", i);
 		queue(x, text);
 	}
 	feed(x);
@@ -226,7 +226,7 @@ static void test_client_crowded_mailbox_holds_input(void **state)
 	enum { N = 60 };
 	char name[16];
 	for (unsigned i = 0; i < N; i++) {
-		snprintf(name, sizeof name, "%c%u-", 'a' + (int)(i % 20), i);
+		(void)snprintf(name, sizeof name, "%c%u-", 'a' + (int)(i % 20), i);
 		const char *key = key_of(1, name);
 		struct bytes argv[] = {bytes_str("SET"), bytes_str(key), bytes_str(value),
 			bytes_str("NX"), bytes_str("PX"), bytes_str("1000")};
@@ -304,7 +304,7 @@ static void test_client_waits_per_connection_are_limited(void **state)
 	char text[64];
 	w.defer = true;
 	for (unsigned i = 0; i < WAITS_MAX + 1; i++) {
-		snprintf(text, sizeof text, "WAITFOR key%u 1000", i);
+		(void)snprintf(text, sizeof text, "WAITFOR key%u 1000", i);
 		queue(x, text);
 	}
 	feed(x);
@@ -341,7 +341,9 @@ static void test_client_unread_output_pauses_input(void **state)
 	x->link.in_flight_bytes = 501;
 	turns(2);
 	expect(x, "");
+	assert_int_not_equal(clients_wait_ns(x->s), 0);
 	x->link.in_flight_bytes = 500;
+	assert_int_equal(clients_wait_ns(x->s), 0); /* with epoll no event tells of that */
 	turns(2);
 	expect(x, "+PONG\r\n");
 }
@@ -506,7 +508,8 @@ static void test_client_inline_is_parsed_once(void **state)
 	char text[64];
 	const char *key = key_of(0, "k");
 	w.defer = true;
-	snprintf(text, sizeof text, "SET %s v NX PX 10\r\nDELIFEQ \"%s\" \"\\x76\"\r\n", key, key);
+	(void)snprintf(
+		text, sizeof text, "SET %s v NX PX 10\r\nDELIFEQ \"%s\" \"\\x76\"\r\n", key, key);
 	type_line(x, text);
 	assert_int_equal(w.n_ops, 1);
 	complete(key, granted);

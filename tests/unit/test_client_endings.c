@@ -251,7 +251,7 @@ static void test_ending_kept_input_is_no_sign_of_life(void **state)
 	complete(key, (struct result){.outcome = OUT_NULL});
 	turns(2);
 	forget(x);
-	op_on(key)->op.receipt = true;
+	assert_true(op_on(key)->op.receipt); /* also if it is granted at once */
 	complete(key, granted);
 	turns(2);
 	expect(x, "");

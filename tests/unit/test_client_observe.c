@@ -189,6 +189,19 @@ static void test_observe_a_slow_reader_is_closed(void **state)
 	assert_int_equal(w.sh[0].clients->observers + w.sh[0].clients->calls_used, 0);
 }
 
+/* Danger: a command's own step brings a push, which takes the room that was made for its reply. */
+static void test_observe_leaves_room_for_a_reply(void **state)
+{
+	struct wire *x = dial3(0);
+	const char *key = key_of(0, "k");
+	w.next = seen(OBSERVED_RELEASED, "", 0);
+	say(x, with("OBSERVE $", key));
+	for (unsigned i = 0; i < 200; i++) {
+		happen(key, seen(OBSERVED_EXPIRED, "", 7));
+		assert_true(x->link.out.cap - x->link.out.len >= ERROR_MAX_BYTES);
+	}
+}
+
 static void test_observe_while_the_node_shuts_down(void **state)
 {
 	(void)state;
@@ -219,6 +232,7 @@ int main(void)
 		TEST(test_unobserve_ends_them),
 		TEST(test_observers_are_limited),
 		TEST(test_observe_a_slow_reader_is_closed),
+		TEST(test_observe_leaves_room_for_a_reply),
 		TEST(test_observe_while_the_node_shuts_down),
 	};
 	return cmocka_run_group_tests_name("client_observe", tests, NULL, NULL);
