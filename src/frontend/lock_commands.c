@@ -51,7 +51,7 @@ enum run lock_command(struct request *rq)
 				return RUN_DONE;
 			waits = true;
 		} else if (arg_is(rq->argv[i], "IDEMPOTENT") && !op->idempotent) {
-			op->idempotent = op->renews = true;
+			op->idempotent = true;
 		} else if (arg_is(rq->argv[i], "ASYNC") && !async) {
 			async = true;
 		} else {

@@ -11,7 +11,7 @@ enum op_bit {
 	BIT_EXACT = 1 << 3,
 	BIT_WAIT = 1 << 4,
 	BIT_IDEMPOTENT = 1 << 5,
-	BIT_RENEWS = 1 << 6,
+	BIT_KEEPS_BALLOT = 1 << 6,
 	BIT_RECEIPT = 1 << 7,
 	BIT_RECEIPT_LATE = 1 << 8,
 };
@@ -84,7 +84,7 @@ void op_mail_send(struct shard *s, unsigned to, const struct op_request *op)
 		.bits = (uint16_t)(op->has_token * BIT_HAS_TOKEN | op->any_value * BIT_ANY_VALUE |
 				   op->has_ttl * BIT_HAS_TTL | op->exact * BIT_EXACT |
 				   op->wait * BIT_WAIT | op->idempotent * BIT_IDEMPOTENT |
-				   op->renews * BIT_RENEWS | op->receipt * BIT_RECEIPT |
+				   op->keeps_ballot * BIT_KEEPS_BALLOT | op->receipt * BIT_RECEIPT |
 				   op->receipt_late * BIT_RECEIPT_LATE),
 		.kind = (uint16_t)op->kind,
 		.client_bytes = (uint8_t)op->client.len,
@@ -120,7 +120,7 @@ void op_mail_take(const struct shard *s, const void *body, size_t bytes, struct 
 		.exact = (bits & BIT_EXACT) != 0,
 		.wait = (bits & BIT_WAIT) != 0,
 		.idempotent = (bits & BIT_IDEMPOTENT) != 0,
-		.renews = (bits & BIT_RENEWS) != 0,
+		.keeps_ballot = (bits & BIT_KEEPS_BALLOT) != 0,
 		.receipt = (bits & BIT_RECEIPT) != 0,
 		.receipt_late = (bits & BIT_RECEIPT_LATE) != 0,
 	};

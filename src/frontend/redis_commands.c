@@ -104,7 +104,7 @@ enum run set_command(struct request *rq)
 	if (o.nx) {
 		op->kind = OP_LOCK;
 		op->value = rq->argv[2];
-		op->idempotent = is_redlock_key(rq->s, op->key);
+		op->idempotent = op->keeps_ballot = is_redlock_key(rq->s, op->key);
 		return op_start(rq, &ev, (struct op_options){.reply = REPLY_SET});
 	}
 	if (!arg_value(rq, o.old))

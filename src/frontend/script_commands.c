@@ -141,6 +141,7 @@ static enum run lease(struct request *rq, unsigned index, enum op_kind kind, boo
 	ev.op.exact = (kind == OP_EXTEND || idempotent) && may_shorten(rq, rq->argv[KEY]);
 	ev.op.new_value = rq->argv[VALUE];
 	ev.op.idempotent = idempotent;
+	ev.op.keeps_ballot = is_redlock_key(rq->s, rq->argv[KEY]);
 	return start(rq, index, &ev);
 }
 
@@ -288,6 +289,7 @@ static enum run start_plan(struct request *rq, const struct script_plan *p, stru
 		   : p->verb == PLAN_EXTEND ? OP_EXTEND
 					    : OP_LOCK;
 	op->idempotent = p->verb == PLAN_TAKE || (p->verb != PLAN_EXTEND && redlock);
+	op->keeps_ballot = redlock;
 	op->exact = p->exact && op->has_ttl && may_shorten(rq, op->key);
 	return op_start(rq, ev, options);
 }

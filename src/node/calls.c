@@ -174,7 +174,7 @@ static struct op_request operation(const struct locker_command *k)
 		op.wait_ms = (uint64_t)k->wait_ms;
 		op.wait = k->verb != LOCKER_LOCK || k->wait_ms > 0;
 	}
-	op.idempotent = op.renews = k->verb == LOCKER_LOCK && k->idempotent;
+	op.idempotent = k->verb == LOCKER_LOCK && k->idempotent;
 	return op;
 }
 

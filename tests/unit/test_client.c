@@ -74,7 +74,7 @@ static void test_client_key_of_other_thread(void **state)
 	assert_int_equal(w.n_ops, 3);
 	const struct op_request *op = &w.ops[0].op;
 	assert_ptr_equal(w.ops[0].s, &w.sh[1]);
-	assert_true(op->wait && op->idempotent && op->renews && op->wait_ms == 50 &&
+	assert_true(op->wait && op->idempotent && !op->keeps_ballot && op->wait_ms == 50 &&
 		    op->ttl_ms == 1000);
 	assert_int_equal(op->asked_fast_ns, 900000);
 	assert_int_equal(op->client.len, 2);

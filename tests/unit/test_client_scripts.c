@@ -92,6 +92,7 @@ static void test_client_scripts_take_is_idempotent_and_lock_is_not(void **state)
 	say(x, "EVALSHA " NODE_LOCK " 1 b v 1000");
 	turns(3);
 	assert_true(op_on("a")->op.idempotent);
+	assert_false(op_on("a")->op.keeps_ballot); /* its value is the same for each lock */
 	assert_int_equal(op_on("a")->op.ttl_ms, 1000);
 	assert_false(op_on("b")->op.idempotent);
 }
@@ -462,8 +463,10 @@ static void test_client_scripts_redlock_keys_are_idempotent(void **state)
 		turns(3);
 		(void)snprintf(say_it, sizeof say_it, "dlm:%zu", i);
 		assert_int_equal(op_on(say_it)->op.idempotent, cases[i].dlm);
+		assert_int_equal(op_on(say_it)->op.keeps_ballot, cases[i].dlm);
 		(void)snprintf(say_it, sizeof say_it, "o%zu", i);
 		assert_int_equal(op_on(say_it)->op.idempotent, cases[i].other);
+		assert_int_equal(op_on(say_it)->op.keeps_ballot, cases[i].other);
 	}
 }
 

@@ -272,6 +272,7 @@ static void adopted_before_the_change(void **state)
 	assert_int_not_equal(fixture_lock_at_last(f, 4, "a", "x", 60000), OUT_OK);
 	assert_int_equal(fixture_stats(f, 3).promises, 1);
 	fixture_lose(f, 1, 3, MSG_EXTEND);
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
 	fixture_lose(f, 1, 3, MSG_CONFIRM);
 	uint64_t tag = fixture_lock_idempotent(f, 1, "a", "x", 60000, 0);
 	fixture_run_ms(f, 10);

@@ -15,8 +15,7 @@ static uint64_t take_up(struct fixture *f, unsigned id)
 			.value = bytes_str("x"),
 			.ttl_ms = 30000,
 			.has_ttl = true,
-			.idempotent = true,
-			.renews = true});
+			.idempotent = true});
 }
 
 /* The node is cut off or dies, and its messages are still on their way. The client takes the lock
@@ -41,6 +40,60 @@ static void test_late_release_does_not_end_a_lock_that_was_taken_up_again(void *
 		assert_int_not_equal(fixture_outcome(f, tag), OUT_OK);
 		fixture_free(f);
 	}
+}
+
+/* A script also says when the lease ends, earlier or later than before. */
+static void test_late_release_does_not_end_a_lock_that_a_script_has_taken_up(void **state)
+{
+	(void)state;
+	for (unsigned n = 0; n < 12; n++) {
+		struct fixture *f = fixture_new(3, NULL);
+		struct op_request take = {.kind = OP_LOCK,
+			.key = bytes_str("a"),
+			.value = bytes_str("x"),
+			.new_value = bytes_str("x"),
+			.ttl_ms = n % 2 == 0 ? 5000 : 40000,
+			.has_ttl = true,
+			.exact = true,
+			.idempotent = true};
+		fixture_lock_ok(f, 1 + n / 2 % 2, "a", "x", 30000);
+		fixture_delay(f, 1, 2, MSG_RELEASE);
+		fixture_delay(f, 1, 3, MSG_RELEASE);
+		(void)fixture_release(f, 1, "a", "x");
+		fixture_run_ms(f, 10);
+		uint64_t tag = fixture_op(f, 1 + n / 4, take);
+		fixture_run_ms(f, 100);
+		assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+		assert_in_range(
+			fixture_reply(f, tag)->valid_ms, take.ttl_ms - 200, take.ttl_ms + 100);
+		fixture_let_go(f);
+		tag = fixture_lock(f, 3, "a", "y", 30000);
+		fixture_run_ms(f, 500);
+		assert_int_not_equal(fixture_outcome(f, tag), OUT_OK);
+		fixture_free(f);
+	}
+}
+
+/* The danger: a waiter has finished a write of another holder, and takes that for its own ballot.
+ */
+static void test_ballot_for_another_value_is_not_that_of_the_waiter(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "p", 60000);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_true(fixture_is_ok(f, fixture_update(f, 1, "a", "p", "q")));
+	fixture_lose(f, 2, 3, MSG_EXTEND);
+	uint64_t tag = fixture_lock_idempotent(f, 2, "a", "x", 30000, 30000);
+	fixture_let_go(f);
+	uint64_t write = fixture_update(f, 1, "a", "q", "x");
+	fixture_run_ms(f, 10);
+	assert_int_equal(fixture_outcome(f, write), OUT_OK);
+	assert_null(fixture_result(f, tag));
+	fixture_lose(f, 2, 0, MSG_PREPARE);
+	fixture_run_ms(f, 33000);
+	assert_int_not_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_free(f);
 }
 
 /* The danger: the masters are promised to the dead node, the first PREPARE fails, and the LOCK says
@@ -253,6 +306,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_late_release_does_not_end_a_lock_that_was_taken_up_again),
+		cmocka_unit_test(test_late_release_does_not_end_a_lock_that_a_script_has_taken_up),
+		cmocka_unit_test(test_ballot_for_another_value_is_not_that_of_the_waiter),
 		cmocka_unit_test(test_lock_is_taken_up_under_a_new_ballot_at_the_second_try),
 		cmocka_unit_test(test_double_of_a_refused_release_does_not_land_after_unknown),
 		cmocka_unit_test(test_release_is_repeated_to_a_master_that_missed_it),

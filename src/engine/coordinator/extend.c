@@ -142,7 +142,7 @@ void extend_answered(struct engine *e, struct op *op)
 	if (same >= e->masters.majority) {
 		uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
 		bool ended = belief_ns != 0 && e->now.fast_ns - op->t0_ns >= belief_ns;
-		if (op->adopting && op->renews) {
+		if (op->adopting && !op->keeps_ballot && !op->renewed) {
 			/* A RELEASE carries the ballot that it compared the value under. A client
 			 * that had no answer to one may take its lock up again before the messages
 			 * have landed, so the value gets a ballot of its own. */

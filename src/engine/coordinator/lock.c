@@ -550,7 +550,7 @@ void lock_adopted(struct engine *e, struct op *op)
 {
 	CHECK_SLOW(op->adopting && op->idempotent);
 	enum outcome outcome = (enum outcome)op->adopted;
-	op->adopting = false;
+	op->adopting = op->renewed = false; /* what it has written was not its own lock */
 	if (op->orphan) {
 		op_free(e, op);
 		return;

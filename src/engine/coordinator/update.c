@@ -368,7 +368,7 @@ static void accepted(struct engine *e, struct op *op, unsigned acks)
 		version_cmp(lease_pb(e, lease_at(e, ref)), op->b) == 0)
 		lease_at(e, ref)->flags |= LEASE_STICKY;
 	if (op->accept == ACCEPT_IDENTITY) {
-		op->renews = false; /* the value has a ballot of this operation */
+		op->renewed = true; /* the value has a ballot of this operation */
 		if (op->goal == GOAL_EXTEND)
 			op_go(e, op, OPS_EXTEND);
 		else if (op->goal == GOAL_READ)

@@ -114,7 +114,7 @@ static void fill(const struct engine *e, struct op *op, uint32_t index, const st
 	op->slot = slot_of(e, r->hash);
 	op->wait = r->wait;
 	op->idempotent = r->idempotent;
-	op->renews = r->renews;
+	op->keeps_ballot = r->keeps_ballot;
 	op->receipt = r->receipt;
 	op->receipt_late = r->receipt_late;
 	op->has_token = r->has_token;

@@ -88,8 +88,8 @@ struct op_request {
 	bool wait;
 	bool idempotent; /* LOCK: what is held with this value is had; RELEASE: what was released by
 			  * this value lately, by another node perhaps, is released */
-	bool renews;  /* idempotent LOCK: a RELEASE of before that is still on its way does not end
-		       * what is taken up. Costs two rounds more */
+	bool keeps_ballot; /* idempotent LOCK that all nodes get at once: saves two rounds, but a
+			      RELEASE of before that is still on its way may end what is taken up */
 	bool receipt; /* LOCK with wait: whoever asks may be gone before the result reaches him.
 		       * The lock is his from EV_TAKEN on; EV_CANCEL gives it back */
 	bool receipt_late; /* the same if it has waited for RECEIPT_LATE_MS: result.receipt tells */

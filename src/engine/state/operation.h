@@ -82,7 +82,8 @@ struct op {
 	uint8_t verdicts[MASTERS_MAX]; /* 0: none yet */
 	uint8_t flags[MASTERS_MAX];
 	/* In the order of struct op_request, so that they are copied at once. */
-	bool has_token, any_value, has_ttl, exact, wait, idempotent, renews, receipt, receipt_late;
+	bool has_token, any_value, has_ttl, exact, wait, idempotent, keeps_ballot, receipt,
+		receipt_late;
 	bool orphan;   /* no reply is wanted any more */
 	bool maybe;    /* an ACCEPT of an UPDATE may have taken effect somewhere */
 	bool was_live; /* RELEASE: ours removed something; WAIT*: what it waits for has happened */
@@ -95,6 +96,7 @@ struct op {
 	bool in_waiting; /* EV_CANCEL may name it */
 	bool in_queue;   /* in the list of waiters, or of those who watch */
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
+	bool renewed;    /* ... it has written the value under a ballot of its own */
 	bool has_waited; /* LOCK WAIT: it has been queued or parked */
 	bool in_run, polled,
 		called; /* called: LOCK WAIT was woken during its attempt, and tries once more */
