@@ -26,7 +26,8 @@ static bool want_locks(struct http *h, struct request *rq)
 			return false;
 		n = n * 10 + (cursor.p[i] - '0');
 	}
-	if (prefix.len > sizeof q->prefix)
+	unsigned shards = node_shards(h->node);
+	if (prefix.len > sizeof q->prefix || (shards != 0 && n / shards > UINT32_MAX))
 		return false;
 	if (prefix.len > 0)
 		memcpy(q->prefix, prefix.p, prefix.len);

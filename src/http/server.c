@@ -91,16 +91,18 @@ static struct MHD_Daemon *open_daemon(struct http *h)
 		on_connection, h, MHD_OPTION_END);
 }
 
-/* Until when the thread may sleep if neither a client nor a shard wakes it; -1: for ever. */
+/* Until when the thread may sleep if neither a client nor a shard wakes it. Never for ever: while
+ * MHD is full it does not watch its port, and it begins again only in the run after the one that
+ * made room. */
 static int wait_ms(const struct http *h)
 {
 	MHD_UNSIGNED_LONG_LONG mhd_ms = 0;
-	int wait = list_empty(&h->open) ? -1 : SWEEP_MS;
+	int wait = SWEEP_MS;
 	int collector = collector_wait_ms(h->collector);
-	if (collector >= 0 && (wait < 0 || collector < wait))
+	if (collector >= 0 && collector < wait)
 		wait = collector;
-	if (MHD_get_timeout(h->daemon, &mhd_ms) == MHD_YES && (wait < 0 || mhd_ms < (unsigned)wait))
-		wait = mhd_ms < SWEEP_MS ? (int)mhd_ms : SWEEP_MS;
+	if (MHD_get_timeout(h->daemon, &mhd_ms) == MHD_YES && mhd_ms < (unsigned)wait)
+		wait = (int)mhd_ms;
 	return wait;
 }
 

@@ -130,6 +130,7 @@ class Http(TestCase):
                 ("/nothing", "GET", 404), ("/metrics/", "GET", 404), ("/", "POST", 405),
                 ("/metrics", "DELETE", 405), ("/", "HEAD", 200), ("/metrics", "HEAD", 200),
                 ("/locks.json?cursor=x", "GET", 400), ("/locks.json?cursor=" + "9" * 30, "GET", 400),
+                ("/locks.json?cursor=" + "9" * 15, "GET", 400),
                 ("/locks.json?prefix=" + "k" * 513, "GET", 400)):
             self.assertEqual(get(self.address(), path, method)[0], status, (method, path))
         status, headers, text = get(self.address(), "/")
@@ -149,6 +150,22 @@ class Http(TestCase):
         self.assertEqual(found["exact"]["key"], key.decode("latin-1"))
         self.assertEqual(found["exact"]["value"], "<i>\xe9</i>")
         self.assertEqual(json.loads(get(self.address(), "/locks.json?prefix=none")[2])["exact"], None)
+
+    def test_answers_after_all_its_connections_have_ended_at_once(self) -> None:
+        """While it is full the library does not look at its port. A probe would end a healthy node."""
+        host, port = self.address().rsplit(":", 1)
+        net, last = host.rsplit(".", 1)
+        silent = [socket.create_connection((host, int(port)), 60, (f"{net}.{int(last) ^ (2 + i % 2)}", 0))
+                  for i in range(32)]
+        time.sleep(0.2)
+        silent[0].sendall(b"G")  # a run of the library while it is full
+        time.sleep(0.2)
+        self.cluster[1].pause()
+        for sock in silent:
+            sock.close()
+        self.cluster[1].resume()
+        time.sleep(0.2)
+        self.assertEqual(get(self.address(), "/health")[0], 200)
 
     def test_slow_clients_keep_nobody_away(self):
         """More silent connections than there may be, and one that sends a byte now and then: another
