@@ -88,8 +88,10 @@ static void list_clients(const struct shard *s, struct buf *text)
 {
 	const struct clients *c = s->clients;
 	uint32_t left = c->n_conns;
+	size_t half = s->cfg.output_max_bytes / 2,
+	       most = half < LIST_MAX_BYTES ? half : LIST_MAX_BYTES;
 	for (const struct list *at = c->conns.next; at != &c->conns; at = at->next, left--) {
-		if (text->len > LIST_MAX_BYTES / s->cfg.threads) {
+		if (text->len > most / s->cfg.threads) {
 			text_add(
 				text, "# %u more on thread %u are not shown\n", left, s->cfg.index);
 			return;

@@ -195,6 +195,13 @@ class Looking(ClusterCase):
                 self.assertGreaterEqual(len(lines), len(clients))
                 self.assertEqual([line for line in lines if line.rfind(b"id=") != 0], [])
 
+    def test_a_list_of_clients_fits_the_output_limit(self) -> None:
+        with Cluster(1, threads=2, output_limit="64K") as cluster, contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(cluster[1].client()) for _ in range(500)]
+            for client in clients:
+                self.assertEqual(client.cmd("CLIENT", "SETNAME", "n" * 60), b"OK")
+            self.assertIn(b"are not shown", clients[0].cmd("CLIENT", "LIST"))
+
     def test_a_port_for_each_thread(self):
         with Cluster(1, threads=2, shard_ports=True) as cluster:
             host = cluster[1].address.split(":")[0]
