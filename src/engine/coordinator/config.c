@@ -86,6 +86,13 @@ bool config_tick_due(const struct engine *e)
 	return e->masters.void_next != UINT32_MAX;
 }
 
+/* A node that is no member will never have the copy that it waits at. */
+static bool watches_in_vain(const struct engine *e, const struct op *op)
+{
+	return op->state == OPS_WATCH && op->kind != OP_OBSERVE &&
+	       e->masters.self_index == NO_MASTER && !e->cfg.replica;
+}
+
 void config_tick(struct engine *e)
 {
 	for (unsigned i = 0; i < VOID_SLICE && e->masters.void_next < e->ops.touched; i++) {
@@ -96,6 +103,8 @@ void config_tick(struct engine *e)
 		ticket_check_owner(e, op);
 		if (op->state == OPS_LOCK_TRY)
 			lock_answered(e, op); /* it may wait only for a master that is away */
+		else if (watches_in_vain(e, op))
+			op_finish(e, op, OUT_NOTREADY);
 	}
 	if (e->masters.void_next >= e->ops.touched)
 		e->masters.void_next = UINT32_MAX;

@@ -32,7 +32,7 @@ static void retry(struct engine *e, struct op *op)
 
 static void wait_is_over(struct engine *e, struct op *op)
 {
-	op_finish(e, op, OUT_NULL);
+	op_finish(e, op, slot_readable(e, op->slot) ? OUT_NULL : OUT_NOTREADY);
 }
 
 const struct op_steps op_steps[OP_STATES] = {

@@ -114,6 +114,14 @@ void watch_start(struct engine *e, struct op *op)
 	op_timer(e, op, op->deadline_ns - e->cfg.op_timeout_ms * NS_PER_MS);
 }
 
+/* An entry that is in doubt, or is being repaired, may be that lock. */
+static bool is_over(struct engine *e, const struct op *op)
+{
+	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
+	const struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
+	return l == NULL || (lease_is_live(l) && !ballot_eq(lease_uid(l), op->uid));
+}
+
 void watch_run(struct engine *e, struct op *op)
 {
 	struct lease *l = NULL;
@@ -129,7 +137,6 @@ void watch_run(struct engine *e, struct op *op)
 	bool held = held_here(e, op, &l);
 	if (op->kind == OP_WAITFOR && held)
 		answer_held(e, op, l);
-	else if (op->kind == OP_WAITRELEASE &&
-		 (happened || !held || !ballot_eq(lease_uid(l), op->uid)))
+	else if (op->kind == OP_WAITRELEASE && (happened || is_over(e, op)))
 		op_finish(e, op, OUT_OK);
 }

@@ -33,6 +33,7 @@ static void vote(struct engine *e, uint16_t slot)
 	e->recovery.slot_voted[slot] = true;
 	e->recovery.slots_voting++;
 	all_keys_changed(e);
+	e->hooks->copied(e, slot);
 	recovery_look_at(e, e->now.slow_ns);
 }
 
