@@ -73,6 +73,7 @@ static void dial(struct peering *p, struct target *t, uint16_t link)
 	}
 	*c = (struct conn){.fd = fd,
 		.connecting = true,
+		.at_hint = t->at_hint,
 		.node = t->node,
 		.link = link,
 		.deadline = peering_mclk(p) + HANDSHAKE_MS * MS};
@@ -198,7 +199,7 @@ static void hand_over(struct peering *p, struct conn *c)
 	handshake_note(p->self, h, link);
 	if (conn_is_out(p, c)) {
 		struct target *t = target_of(p, c->node);
-		if (t->at_hint)
+		if (c->at_hint && t->hint[0] != '\0')
 			p->hooks.moved(p->hooks.arg, t->node, t->hint);
 		t->links = links;
 		t->absence_said = false;

@@ -33,6 +33,7 @@ struct conn {
 	bool in_done;
 	bool accepted_ok; /* in: the answer under way is a yes, and a link follows */
 	bool refusing;    /* out: our hello is a no, and all we have to say */
+	bool at_hint;     /* out: to the other address of its target */
 	uint8_t node;     /* out: dialled */
 	uint16_t link;    /* out */
 	uint64_t host;    /* in: a hash of its address, without the port */

@@ -25,7 +25,7 @@ static struct {
 	struct peering *peering;
 	int port, other_port; /* listeners of this node and of node 1 */
 	char addr[64], other_addr[64];
-	unsigned links, stopped;
+	unsigned links, stopped, moves;
 	struct mail_adopt link; /* the last one */
 	char log[8192];
 } w;
@@ -55,6 +55,7 @@ static void learn(void *arg, const struct membership *config)
 
 static void moved(void *arg, uint8_t node, const char *addr)
 {
+	w.moves++;
 }
 
 static struct identity node(uint8_t id)
@@ -376,6 +377,31 @@ static uint8_t first_byte(const struct other *o)
 	return first;
 }
 
+/* Danger: the failure of one link makes it the turn of the other address. The next link that is
+ * made is taken for a link there, and the node never dials the good address again. */
+static void a_failed_dial_beside_a_good_one_moves_no_node(void **state)
+{
+	struct hello h = hello_of(1), got;
+	w.self.threads = h.threads = 3;
+	w.self.n_hints = 1;
+	w.self.hints[0] = (struct member){.id = 1, .addr = "127.0.0.1:1"};
+	peering_retarget(w.peering);
+	struct other first = accept_one();
+	assert_true(greet(&first, &h, &got));
+	struct other failing = accept_one(), good = accept_one();
+	assert_int_equal(first_byte(&good), 'l');
+	part(&failing);
+	turn();
+	h.link_index = 2;
+	assert_true(greet(&good, &h, &got));
+	for (int i = 0; i < PATIENCE && w.links < 2; i++)
+		turn();
+	assert_int_equal(w.links, 2);
+	assert_int_equal(w.moves, 0);
+	part(&first);
+	part(&good);
+}
+
 /* An earlier release closes when TLS begins. */
 static void an_old_node_is_dialled_without_tls_until_its_link_ends(void **state)
 {
@@ -440,6 +466,7 @@ int main(void)
 		TEST(both_are_taken_where_both_are_allowed),
 		TEST(few_steps_are_done_in_a_turn),
 		TEST(many_strangers_keep_no_node_out),
+		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(an_old_node_is_dialled_without_tls_until_its_link_ends),
 		TEST(another_secret_costs_no_link_where_tls_is_not_required),
 		TEST(where_tls_is_required_there_is_no_way_without),
