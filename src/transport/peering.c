@@ -252,7 +252,7 @@ static void greet(struct peering *p, struct conn *c, const struct target *t)
 		handshake_refusal(p->self, peering_mclk(p), t->refusal, &h);
 	else
 		handshake_offer(p->self, c->link, peering_mclk(p), &h);
-	if (t->tells)
+	if (t->tells && !t->behind)
 		h.config = (struct membership){0}; /* no link is wanted */
 	/* The first configuration every node has from its own options, which may name the others by
 	 * addresses of their own: there only a move is told. */
@@ -270,6 +270,8 @@ static void take_told(struct peering *p, struct conn *c, struct target *t)
 		     handshake_check(p->self, &c->theirs, c->node, exchange_proven(c), why,
 			     sizeof why) == 0;
 	const struct membership theirs = c->theirs.config;
+	/* All the nodes that it knows, and dials, may be gone. */
+	t->behind = !c->theirs.refused && theirs.epoch != 0 && theirs.epoch < p->self->config.epoch;
 	t->dials[0].backoff_ms = PEERING_BACKOFF_MAX_MS;
 	exchange_end(p, c);
 	t->plain = plain;

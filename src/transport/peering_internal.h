@@ -64,6 +64,8 @@ struct target {
 	bool at_hint;                         /* it is the hint's turn */
 	/* It dials us. As long as it does not, it is told where we are: it may not know. */
 	bool tells;
+	bool behind; /* it has answered with an earlier configuration, and is told of this one too
+		      */
 	/* It closed when this node began TLS, which is not required: plain it is, until a link to
 	 * it ends. */
 	bool plain;

@@ -297,6 +297,19 @@ class Members(Case):
         self.assertEqual(keeper.wrong(fourth), [])
         cluster.close()
 
+    def test_a_replica_that_knows_none_of_the_masters_learns_of_them(self) -> None:
+        """It has the greater id, so they wait for it to dial."""
+        cluster = self.cluster_of(1)
+        second, replica = cluster.add_node(), cluster.add_node()
+        self.assertEqual(cluster.set_nodes_at_last((1,), (3,)), b"OK")
+        agreed([replica], (1,), (3,))
+        replica.terminate()
+        self.assertEqual(cluster.set_nodes_at_last((2,), (3,), by=second), b"OK")
+        cluster[1].terminate()
+        replica.start()
+        agreed([second, replica], (2,), (3,))
+        cluster.wait_copied(replica)
+
     def test_masters_that_are_known_by_two_names(self):
         cluster = self.cluster_of()
         second = cluster[2]
