@@ -115,6 +115,7 @@ void peering_link_down(struct peering *p, const struct mail_link *link)
 	if (t == NULL || link->link_index >= THREADS_MAX)
 		return;
 	t->plain = false; /* it may be another release by now */
+	t->behind = false;
 	struct dial *d = &t->dials[link->link_index];
 	if (d->state != DIAL_UP || d->inc != link->peer_inc)
 		return;
@@ -266,12 +267,13 @@ static void take_told(struct peering *p, struct conn *c, struct target *t)
 {
 	char why[200] = "";
 	bool plain = t->plain;
-	bool newer = handshake_newer(p->self, &c->theirs) &&
-		     handshake_check(p->self, &c->theirs, c->node, exchange_proven(c), why,
-			     sizeof why) == 0;
+	bool good = handshake_check(
+			    p->self, &c->theirs, c->node, exchange_proven(c), why, sizeof why) == 0;
+	bool newer = good && handshake_newer(p->self, &c->theirs);
 	const struct membership theirs = c->theirs.config;
 	/* All the nodes that it knows, and dials, may be gone. */
-	t->behind = !c->theirs.refused && theirs.epoch != 0 && theirs.epoch < p->self->config.epoch;
+	t->behind = good && !c->theirs.refused && theirs.epoch != 0 &&
+		    theirs.epoch < p->self->config.epoch;
 	t->dials[0].backoff_ms = PEERING_BACKOFF_MAX_MS;
 	exchange_end(p, c);
 	t->plain = plain;

@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "strangers.h"
-#include "transport/peering.h"
+#include "transport/peering_internal.h"
 #include "transport/sock.h"
 
 enum { PATIENCE = 3000 /* turns of some ms */ };
@@ -402,6 +402,36 @@ static void a_failed_dial_beside_a_good_one_moves_no_node(void **state)
 	part(&good);
 }
 
+/* Node 3 is told where this one is, and @id answers by epoch 1. Returns the epoch that it is told.
+ */
+static uint64_t tell(uint8_t id)
+{
+	struct hello h = hello_of(id), got = {0};
+	target_of(w.peering, 3)->dials[0].next_at = 0;
+	struct other o = accept_one();
+	assert_true(greet(&o, &h, &got));
+	for (int i = 0; i < PATIENCE && target_of(w.peering, 3)->dials[0].state != DIAL_IDLE; i++)
+		turn();
+	part(&o);
+	return got.config.epoch;
+}
+
+/* Danger: a node of another cluster has that address by now, and takes over our configuration. */
+static void only_the_member_that_is_behind_is_told_the_configuration(void **state)
+{
+	w.self.config.epoch = 2;
+	(void)snprintf(
+		w.self.config.masters[0].addr, sizeof w.self.config.masters[0].addr, "127.0.0.1:1");
+	(void)snprintf(w.self.config.masters[2].addr, sizeof w.self.config.masters[2].addr, "%s",
+		w.other_addr);
+	peering_retarget(w.peering);
+	assert_int_equal(tell(1), 0);
+	assert_int_equal(tell(3), 0);
+	assert_int_equal(tell(3), 2);
+	peering_link_down(w.peering, &(struct mail_link){.node = 3, .peer_inc = 103});
+	assert_int_equal(tell(3), 0);
+}
+
 /* An earlier release closes when TLS begins. */
 static void an_old_node_is_dialled_without_tls_until_its_link_ends(void **state)
 {
@@ -467,6 +497,7 @@ int main(void)
 		TEST(few_steps_are_done_in_a_turn),
 		TEST(many_strangers_keep_no_node_out),
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
+		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(an_old_node_is_dialled_without_tls_until_its_link_ends),
 		TEST(another_secret_costs_no_link_where_tls_is_not_required),
 		TEST(where_tls_is_required_there_is_no_way_without),
