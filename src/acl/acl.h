@@ -105,6 +105,9 @@ bool acl_has_prefix(const struct acl_user *user, struct bytes prefix);
  * user, the password or a right is gone. */
 const struct acl_user *acl_successor(
 	const struct acl *next, const struct acl_user *was, unsigned password);
+/* Which of the passwords of @now is @password of @was; or ACL_NO_PASSWORD. */
+unsigned acl_same_password(
+	const struct acl_user *now, const struct acl_user *was, unsigned password);
 
 /* ---- describe.c ---- */
 /* As a line of the file, without its end. */

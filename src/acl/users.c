@@ -121,17 +121,21 @@ static bool covers(const struct acl_user *user, const struct acl_key *key)
 	return false;
 }
 
+unsigned acl_same_password(
+	const struct acl_user *now, const struct acl_user *was, unsigned password)
+{
+	for (unsigned i = 0; password < was->n_passwords && i < now->n_passwords; i++)
+		if (same_bytes(now->passwords[i], was->passwords[password], SHA256_BYTES))
+			return i;
+	return ACL_NO_PASSWORD;
+}
+
 static bool keeps_password(
 	const struct acl_user *now, const struct acl_user *was, unsigned password)
 {
 	if (was->cert != NULL)
 		return now->cert != NULL && strcmp(now->cert, was->cert) == 0;
-	if (now->nopass || password >= was->n_passwords)
-		return now->nopass;
-	for (unsigned i = 0; i < now->n_passwords; i++)
-		if (same_bytes(now->passwords[i], was->passwords[password], SHA256_BYTES))
-			return true;
-	return false;
+	return now->nopass || acl_same_password(now, was, password) != ACL_NO_PASSWORD;
 }
 
 const struct acl_user *acl_successor(

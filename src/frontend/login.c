@@ -239,6 +239,7 @@ uint32_t client_acl_told(struct shard *s, const struct acl *acl)
 		const struct acl_user *now =
 			was == NULL ? NULL : acl_successor(acl, was, conn->password);
 		if (now != NULL) {
+			conn->password = (uint8_t)acl_same_password(now, was, conn->password);
 			conn->user = now;
 			conn->rights = acl_rights(now);
 		} else if (was != NULL && conn->closing) {

@@ -2,6 +2,7 @@
 #include "client_world.h"
 
 #define ABC       "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" /* "abc" */
+#define ONE       "ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb" /* "a" */
 #define NOAUTH    "-NOAUTH Authentication required.\r\n"
 #define WRONGPASS "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 
@@ -246,6 +247,32 @@ static void test_only_who_loses_something_is_closed(void **state)
 	expect(stranger, NOAUTH);
 }
 
+/* Each file gives the password of a connection another place among those of its user. */
+static void test_a_password_is_followed_from_file_to_file(void **state)
+{
+	(void)state;
+	set_users("user kit on #" ONE " #" ABC " ~k* +@lock");
+	struct wire *x = dial(0);
+	say(x, "AUTH kit abc");
+	expect(x, "+OK\r\n");
+	assert_int_equal(set_users("user kit on #" ABC " ~k* +@lock"), 0);
+	assert_int_equal(set_users("user kit on #" ABC " ~k* +@lock"), 0);
+	assert_int_equal(set_users("user kit on #" ONE " #" ABC " ~k* +@lock"), 0);
+	assert_int_equal(set_users("user kit on #" ONE " ~k* +@lock"), 1);
+}
+
+static void test_a_password_that_has_moved_is_still_revoked(void **state)
+{
+	(void)state;
+	set_users("user kit on #" ABC " ~k* +@lock");
+	struct wire *x = dial(0);
+	say(x, "AUTH kit abc");
+	expect(x, "+OK\r\n");
+	assert_int_equal(set_users("user kit on #" ONE " #" ABC " ~k* +@lock"), 0);
+	assert_int_equal(set_users("user kit on #" ONE " ~k* +@lock"), 1);
+	assert_true(x->close_wanted);
+}
+
 /* A wait may last for a day: it must not outlast the right to the lock. */
 static void test_waits_end_with_the_right(void **state)
 {
@@ -388,6 +415,8 @@ int main(void)
 		TEST(test_a_stranger_who_does_not_read_is_closed),
 		TEST(test_locks_carry_the_user),
 		TEST(test_only_who_loses_something_is_closed),
+		TEST(test_a_password_is_followed_from_file_to_file),
+		TEST(test_a_password_that_has_moved_is_still_revoked),
 		TEST(test_waits_end_with_the_right),
 		TEST(test_who_is_closed_can_do_nothing_more),
 		TEST(test_another_login_ends_what_was_followed),
