@@ -57,6 +57,7 @@ static int take_password(const struct parse *p, struct acl_user *u, const char *
 	}
 	if (hex[SHA256_HEX_BYTES] != '\0')
 		return refuse(p, "there is more than 64 digits behind #");
+	u->nopass = false; /* as in Redis, the later of the two counts */
 	for (unsigned i = 0; i < u->n_passwords; i++)
 		if (memcmp(u->passwords[i], digest, sizeof digest) == 0)
 			return 0;
@@ -159,6 +160,7 @@ static int take_word(const struct parse *p, struct acl_user *u, char *word, unsi
 	}
 	if (strcasecmp(word, "nopass") == 0) {
 		u->nopass = true;
+		u->n_passwords = 0;
 		return 0;
 	}
 	if (says_nothing(word))

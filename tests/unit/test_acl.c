@@ -65,6 +65,21 @@ static void test_acl_passwords(void **state)
 	acl_free(acl);
 }
 
+/* As in Redis. A line that has got a password must not stay open to everybody. */
+static void test_acl_the_later_of_nopass_and_a_password_counts(void **state)
+{
+	(void)state;
+	struct acl *acl = parse("user default on nopass #" ABC "\nuser b on #" ABC " nopass #" NIL
+				"\nuser c on #" ABC " nopass");
+	assert_null(acl->fallback);
+	assert_null(login(acl, "default", "anything"));
+	assert_non_null(login(acl, "default", "abc"));
+	assert_null(login(acl, "b", "abc"));
+	assert_non_null(login(acl, "b", ""));
+	assert_non_null(login(acl, "c", "anything"));
+	acl_free(acl);
+}
+
 static void test_acl_who_does_not_log_in(void **state)
 {
 	(void)state;
@@ -336,6 +351,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_acl_passwords),
+		cmocka_unit_test(test_acl_the_later_of_nopass_and_a_password_counts),
 		cmocka_unit_test(test_acl_who_does_not_log_in),
 		cmocka_unit_test(test_acl_certificates),
 		cmocka_unit_test(test_acl_a_certificate_that_stays_keeps_the_user),
