@@ -195,7 +195,7 @@ static enum run greet(struct request *rq, const struct greeting *g)
 			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to "
 			"authenticate the client and select the RESP protocol version at the same "
 			"time");
-		return login_answered(rq);
+		return RUN_DONE;
 	}
 	if (g->name != 0 && !set_name(rq, rq->argv[g->name]))
 		return RUN_DONE;
@@ -234,7 +234,7 @@ enum run reset_command(struct request *rq)
 	conn->name[0] = '\0';
 	login_begin(rq->s, conn);
 	resp_simple(rq->out, "RESET");
-	return login_answered(rq);
+	return RUN_DONE;
 }
 
 /* ---- CLIENT ---- */

@@ -341,8 +341,8 @@ bool login_may_change(const struct request *rq);
 bool login(struct request *rq, const struct bytes *name, struct bytes password, enum run *ret_run);
 /* A password has been used: none is left in the input. */
 void login_wipe(struct bytes secret);
-/* @rq was answered, perhaps to a stranger who does not read. */
-enum run login_answered(const struct request *rq);
+/* True if @conn has not logged in, and has left more answers unread than a stranger may. */
+bool login_is_deaf_stranger(const struct client_conn *conn);
 /* The stranger whose time is over, or NULL; then *ret_wait_ns becomes the time until there is one,
  * if that is less. */
 struct client_conn *login_overdue(const struct shard *s, uint64_t *ret_wait_ns);
@@ -361,7 +361,7 @@ enum permission rights_judge(uint16_t rights, const struct acl_user *user,
 	const struct command *command, uint32_t argc, const struct bytes *argv);
 /* The connection lacks a right that the command of @rq, or an unknown one, needs in general. True:
  * also in this case; @rq is answered. */
-bool rights_refuse(struct request *rq, enum run *ret_run);
+bool rights_refuse(struct request *rq);
 /* May the lock of @key be changed, which was found in a script? False: @rq is answered. */
 bool rights_cover_key(struct request *rq, struct bytes key);
 /* "client|list" */

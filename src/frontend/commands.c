@@ -302,9 +302,8 @@ static enum run run_handler(struct request *rq)
 		return RUN_DONE;
 	/* No command is without rights, and an unknown one is for users. */
 	unsigned needs = rq->command != NULL ? rq->command->rights : RIGHT_USER;
-	enum run ret;
-	if ((needs & ~(unsigned)rq->conn->rights) != 0 && rights_refuse(rq, &ret))
-		return ret;
+	if ((needs & ~(unsigned)rq->conn->rights) != 0 && rights_refuse(rq))
+		return RUN_DONE;
 	if (rq->command == NULL)
 		return fail_unknown(rq);
 	if (rq->argc < rq->command->min || rq->argc > rq->command->max)
@@ -312,7 +311,7 @@ static enum run run_handler(struct request *rq)
 	rq->conn->last_command = rq->command->name;
 	if ((rq->command->flags & CMD_BARRIER) != 0 && rq->conn->unfinished > 0)
 		return RUN_WAIT;
-	ret = rq->command->run(rq);
+	enum run ret = rq->command->run(rq);
 	c->commands += ret != RUN_WAIT && ret != RUN_CROWDED;
 	return ret;
 }
@@ -351,7 +350,7 @@ enum run command_run(struct request *rq)
 		return ret;
 	if (!direct)
 		queue_reply(rq);
-	return ret;
+	return login_is_deaf_stranger(conn) ? RUN_CLOSE : ret;
 }
 
 /* ---- patterns ---- */

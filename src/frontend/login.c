@@ -126,12 +126,9 @@ void login_by_certificate(struct shard *s, struct client_conn *conn, struct byte
 	login_begin(s, conn);
 }
 
-enum run login_answered(const struct request *rq)
+bool login_is_deaf_stranger(const struct client_conn *conn)
 {
-	const struct client_conn *conn = rq->conn;
-	bool deaf =
-		(conn->rights & RIGHT_USER) == 0 && client_unsent_bytes(conn) > STRANGER_MAX_BYTES;
-	return deaf ? RUN_CLOSE : RUN_DONE;
+	return (conn->rights & RIGHT_USER) == 0 && client_unsent_bytes(conn) > STRANGER_MAX_BYTES;
 }
 
 struct client_conn *login_overdue(const struct shard *s, uint64_t *ret_wait_ns)

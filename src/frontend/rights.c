@@ -110,13 +110,12 @@ static void refuse_command(struct request *rq)
 	login_audit(rq->s, rq->conn, DENIED_COMMAND, rq->command->name);
 }
 
-bool rights_refuse(struct request *rq, enum run *ret_run)
+bool rights_refuse(struct request *rq)
 {
 	const struct client_conn *conn = rq->conn;
 	enum permission verdict = MUST_LOG_IN;
 	if (rq->command != NULL)
 		verdict = rights_judge(conn->rights, conn->user, rq->command, rq->argc, rq->argv);
-	*ret_run = RUN_DONE;
 	switch (verdict) {
 	case MAY:
 		return false;
@@ -128,7 +127,6 @@ bool rights_refuse(struct request *rq, enum run *ret_run)
 		return true;
 	default:
 		resp_error(rq->out, "NOAUTH Authentication required.");
-		*ret_run = login_answered(rq);
 		return true;
 	}
 }

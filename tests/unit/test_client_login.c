@@ -186,6 +186,20 @@ static void test_a_stranger_who_does_not_read_is_closed(void **state)
 	assert_true(y->close_wanted);
 }
 
+static void test_errors_count_as_unread_answers_too(void **state)
+{
+	(void)state;
+	static const char *const lines[] = {"HELLO 9", "HELLO 3 AUTH", "AUTH", "AUTH a b c"};
+	set_users(users);
+	for (size_t k = 0; k < sizeof lines / sizeof lines[0]; k++) {
+		struct wire *x = dial(k % 2);
+		for (unsigned i = 0; i < 200 && !x->close_wanted; i++)
+			say(x, lines[k]);
+		if (!x->close_wanted)
+			fail_msg("the answers to %s pile up", lines[k]);
+	}
+}
+
 static struct op_request last_op(void)
 {
 	return w.ops[w.n_ops - 1].op;
@@ -413,6 +427,7 @@ int main(void)
 		TEST(test_a_stranger_has_ten_seconds),
 		TEST(test_a_stranger_is_heard_for_four_kilobytes),
 		TEST(test_a_stranger_who_does_not_read_is_closed),
+		TEST(test_errors_count_as_unread_answers_too),
 		TEST(test_locks_carry_the_user),
 		TEST(test_only_who_loses_something_is_closed),
 		TEST(test_a_password_is_followed_from_file_to_file),
