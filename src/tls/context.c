@@ -92,7 +92,9 @@ bool context_show(struct tls_context *c, const char *cert, const char *key, char
 {
 	if (SSL_CTX_use_certificate_chain_file(c->ssl, cert) != 1)
 		return fail(why, "no certificate can be read from", cert);
-	if (SSL_CTX_use_PrivateKey_file(c->ssl, key, SSL_FILETYPE_PEM) != 1)
+	/* OpenSSL takes a key of another kind than the certificate for that of a second one. */
+	if (SSL_CTX_use_PrivateKey_file(c->ssl, key, SSL_FILETYPE_PEM) != 1 ||
+		SSL_CTX_check_private_key(c->ssl) != 1)
 		return fail(why, "no key for the certificate can be read from", key);
 	return true;
 }

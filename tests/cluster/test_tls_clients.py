@@ -632,6 +632,17 @@ class Start(TlsCase):
         self.assertEqual(status, 2)
         self.assertIn("--tls-cert FILE --tls-key FILE", why)
 
+    def test_a_key_of_another_kind_is_refused(self):
+        """OpenSSL keeps an RSA key beside an EC certificate, and says that all is well."""
+        self.certs.openssl("genpkey", "-algorithm", "RSA", "-out", "rsa.key")
+        self.certs.make("--peer", "locker")
+        for words in (["--tls-listen", "7441", "--tls-cert", self.certs("node.crt"), "--tls-key"],
+                      ["--peer-cacert", self.certs("ca.crt"), "--peer-cert", self.certs("locker.locker.crt"),
+                       "--peer-key"]):
+            status, why = self.check(*words, self.certs("rsa.key"))
+            self.assertEqual(status, 2, why)
+            self.assertIn("no key for the certificate can be read from " + self.certs("rsa.key"), why)
+
     def test_a_slow_key_is_warned_of(self):
         self.certs.openssl("req", "-x509", "-newkey", "rsa:3072", "-nodes", "-keyout", "rsa.key", "-subj", "/CN=x",
                            "-out", "rsa.crt", "-days", "100")
