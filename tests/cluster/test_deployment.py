@@ -111,6 +111,16 @@ class Secrets(Folder):
                 self.assertEqual(done.returncode, 2, done.stderr)
                 self.assertFalse(os.path.exists(pki))
 
+    def test_a_revocation_that_fails_says_so(self):
+        pki = os.path.join(self.folder, "pki")
+        for _ in range(2):
+            done = run(os.path.join(TOOLS, "certs"), pki, "--client", "ci", "--client", "ops", "--revoke", "ci")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        os.remove(os.path.join(pki, "ca.key"))
+        done = run(os.path.join(TOOLS, "certs"), pki, "--revoke", "ops")
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn("ops is NOT revoked", done.stderr)
+
     def install(self, program):
         """The part of the package's script that makes the secret, with this program for `locker`."""
         key = os.path.join(self.folder, "cluster.key")

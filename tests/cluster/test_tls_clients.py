@@ -323,6 +323,11 @@ class ClientCertificates(TlsCase):
         eventually(lambda: self.refused(node, "other.example.net"), "it is revoked")
         cluster.close()
 
+    def join(self, name, *paths):
+        text = "".join(pathlib.Path(path).read_text("ascii") for path in paths)
+        pathlib.Path(self.certs(name)).write_text(text, "ascii")
+        return self.certs(name)
+
     def test_a_ca_can_be_revoked_too(self):
         """Of a department, say, which has lost its key: nobody comes by what it has signed."""
         sub = Certs(self)
@@ -336,20 +341,45 @@ class ClientCertificates(TlsCase):
         for kind in ("crt", "key"):
             self.certs.replace(f"kit.{kind}", sub(f"kit.{kind}"))
         self.certs.make("--revoke", "gone.example.net")
-
-        def join(name, *paths):
-            text = "".join(pathlib.Path(path).read_text("ascii") for path in paths)
-            pathlib.Path(self.certs(name)).write_text(text, "ascii")
-            return self.certs(name)
-        cluster = self.cluster(tls_clients="require", tls_cacert=join("both.crt", self.certs("ca.crt"), sub("ca.crt")),
-                               tls_crl=join("both.crl", self.certs("ca.crl"), sub("ca.crl")))
+        cluster = self.cluster(tls_clients="require",
+                               tls_cacert=self.join("both.crt", self.certs("ca.crt"), sub("ca.crt")),
+                               tls_crl=self.join("both.crl", self.certs("ca.crl"), sub("ca.crl")))
         self.assertFalse(self.refused(cluster[1], "kit"))
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))
         self.certs.make("--revoke", "sub")
-        join("both.crl", self.certs("ca.crl"), sub("ca.crl"))
+        self.join("both.crl", self.certs("ca.crl"), sub("ca.crl"))
         cluster[1].send_signal(signal.SIGHUP)
         eventually(lambda: self.refused(cluster[1], "kit"), "its CA is revoked")
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))
+        cluster.close()
+
+    def test_two_cas_of_the_tool_with_their_lists(self):
+        """While the CA is changed. Both have the same name, and the new one has revoked nothing yet."""
+        self.certs.make("--revoke", "gone.example.net")
+        new = Certs(self, "--client", "kit")
+        for kind in ("crt", "key"):
+            self.certs.replace(f"kit.{kind}", new(f"kit.{kind}"))
+        cluster = self.cluster(tls_clients="require",
+                               tls_cacert=self.join("both.crt", self.certs("ca.crt"), new("ca.crt")),
+                               tls_crl=self.join("both.crl", self.certs("ca.crl"), new("ca.crl")))
+        self.assertFalse(self.refused(cluster[1], "kit"))
+        self.assertFalse(self.refused(cluster[1], "ci.example.net"))
+        self.assertTrue(self.refused(cluster[1], "gone.example.net"))
+        cluster.close()
+
+    def test_a_name_is_revoked_with_its_earlier_certificates_and_its_key(self):
+        for kind in ("crt", "key"):
+            self.certs.replace(f"earlier.{kind}", self.certs(f"ci.example.net.{kind}"))
+        for words in ((), ("--revoke", "ci.example.net")):
+            os.remove(self.certs("ci.example.net.crt"))
+            self.certs.make("--client", "ci.example.net", *words)
+        os.remove(self.certs("ci.example.net.crt"))
+        self.certs.make("--client", "ci.example.net")
+        cluster = self.cluster(tls_clients="require", tls_cacert=self.certs("ca.crt"), tls_crl=self.certs("ca.crl"))
+        self.assertTrue(self.refused(cluster[1], "earlier"))
+        self.assertFalse(self.refused(cluster[1], "ci.example.net"))
+        self.assertNotEqual(*(pathlib.Path(self.certs(f"{name}.key")).read_bytes()
+                              for name in ("earlier", "ci.example.net")))
         cluster.close()
 
     def test_an_old_list_still_counts(self):
