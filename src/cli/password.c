@@ -1,5 +1,6 @@
 /* `locker password`: a password, and what the file of users has for it. `locker secret`: what the
  * nodes of a cluster know. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -35,6 +36,23 @@ static bool make_one(char ret[TEXT_BYTES + 1])
 	return true;
 }
 
+/* After `>>FILE`: its last line may lack an end, and would swallow the new one. */
+static void begin_line(void)
+{
+	struct stat st;
+	char last = '\0';
+
+	if (fstat(STDOUT_FILENO, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size == 0)
+		return;
+	int fd = open("/proc/self/fd/1", O_RDONLY | O_CLOEXEC);
+	if (fd >= 0) {
+		(void)!pread(fd, &last, 1, st.st_size - 1);
+		(void)close(fd);
+	}
+	if (last != '\n')
+		putchar('\n');
+}
+
 /* Alone on stdout, for `>>users.acl`. */
 static int print_user(const char *user, const char *hex, const char *password)
 {
@@ -50,6 +68,7 @@ static int print_user(const char *user, const char *hex, const char *password)
 	if (password)
 		fprintf(stderr, "the password of %s, which is shown this once: %s\n", user,
 			password);
+	begin_line();
 	fputs(line, stdout);
 	return STATUS_DONE;
 }
@@ -125,6 +144,7 @@ int secret_program(const struct options *o, int n, char **words)
 		      "with "
 		      "the group of the nodes\n",
 			stderr);
+	begin_line();
 	if (o->json)
 		printf("{\"outcome\":\"ok\",\"reply\":{\"secret\":\"%s\"}}\n", secret);
 	else

@@ -13,7 +13,7 @@ import urllib.error
 import urllib.request
 
 import netns
-from harness import LOCKERD, Client, TestCase, eventually, main, nodes_in_use, put_away
+from harness import LOCKER_CLI, LOCKERD, Client, TestCase, eventually, main, nodes_in_use, put_away
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.join(HERE, "../..")
@@ -120,6 +120,16 @@ class Secrets(Folder):
         done = run(os.path.join(TOOLS, "certs"), pki, "--revoke", "ops")
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn("ops is NOT revoked", done.stderr)
+
+    def test_what_is_appended_begins_a_line(self):
+        """Stores of secrets write files without an end of the last line."""
+        for words in (["secret"], ["password", "ops"]):
+            for before in ("", "first", "first\n"):
+                path = self.write("file", before)
+                with open(path, "a", encoding="utf-8") as file:
+                    subprocess.run([LOCKER_CLI, *words], stdout=file, stderr=subprocess.PIPE, timeout=60, check=True)
+                with open(path, encoding="utf-8") as file:
+                    self.assertEqual(file.read().splitlines()[:-1], before.splitlines())
 
     def install(self, program):
         """The part of the package's script that makes the secret, with this program for `locker`."""
