@@ -139,6 +139,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SYNC_UNMERGED] = "sync-unmerged",
 	[MUTANT_REPORT_TOLD] = "report-told",
 	[MUTANT_LEARN_REVIVES] = "learn-revives",
+	[MUTANT_NOTE_STAYS] = "note-stays",
 	[MUTANT_JOINER_VOTES] = "joiner-votes",
 	[MUTANT_REMOVED_VOTES] = "removed-votes",
 	[MUTANT_REMOVED_DEAF] = "removed-deaf",

@@ -277,7 +277,8 @@ void lease_confirm(struct engine *e, uint64_t hash, uint32_t ref)
 	l->flags &= (uint16_t) ~(LEASE_VERIFY | LEASE_ASKED);
 	if (!(l->flags & LEASE_UNCONFIRMED))
 		return;
-	lease_flags(e, l, 0, LEASE_UNCONFIRMED | LEASE_ASKED);
+	/* An ABORT that was noted ends no lock, and a client may have adopted this one. */
+	lease_flags(e, l, 0, LEASE_UNCONFIRMED | LEASE_ASKED | LEASE_SEALED);
 	key_held(e, hash, lease_key(l));
 }
 
