@@ -68,6 +68,7 @@ unit_tests = [
     ['recovery_suspended', files('test_recovery_suspended.c'), [fixture, engine_dep]],
     ['recovery_released_twice', files('test_recovery_released_twice.c'), [fixture, engine_dep]],
     ['recovery_told_absent', files('test_recovery_told_absent.c'), [fixture, engine_dep]],
+    ['recovery_absent_master', files('test_recovery_absent_master.c'), [fixture, engine_dep]],
     ['recovery_aborted_adopted', files('test_recovery_aborted_adopted.c'), [fixture, engine_dep]],
     ['recovery_cut_holders', files('test_recovery_cut_holders.c'), [fixture, engine_dep]],
     ['recovery_quarantined', files('test_recovery_quarantined.c'), [fixture, engine_dep]],

@@ -34,8 +34,10 @@ void round_wait(struct engine *e, struct op *op)
 
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
 {
-	if (count_bits(mask) >= e->masters.majority || !config_is_fresh(e) ||
-		e->now.fast_ns >= op->deadline_ns)
+	if (count_bits(mask) >= e->masters.majority)
+		return false;
+	recovery_first(e, op->slot); /* this master's own vote may be what is missing */
+	if (!config_is_fresh(e) || e->now.fast_ns >= op->deadline_ns)
 		return false;
 	op_retry_later(e, op);
 	return true;

@@ -161,6 +161,14 @@ static void doubt(struct engine *e, uint64_t hash, uint32_t ref, const struct co
 	repair_later(e, hash, lease_key(l)); /* it may have been reported by too few only */
 }
 
+bool learn_is_plain(const struct engine *e, const struct slot_job *j, uint32_t ref)
+{
+	const struct lease *l = lease_at(e, ref);
+	bool over = (l->flags & LEASE_SEALED) || e->now.slow_ns >= l->end_ns;
+	struct count c = count_holders(e, j, l, over);
+	return is_free(&c) || (c.holders >= c.need && !(l->flags & LEASE_UNCONFIRMED));
+}
+
 bool learn_depends(const struct engine *e, const struct slot_job *j, uint32_t ref, unsigned missing)
 {
 	const struct lease *l = lease_at(e, ref);

@@ -105,11 +105,14 @@ static uint16_t missing(const struct engine *e, const struct slot_job *j)
 	return (uint16_t)((peers_before(e) | there) & ~told);
 }
 
-/* So many attempt-times have passed since the change, and a moment since the slot's turn came. */
-static bool is_late(const struct engine *e, const struct slot_job *j, unsigned times)
+/* True if the entry is worth a wait for the missing reports. For a moment after the slot's turn or
+ * its last report has come, that is any entry which is not plainly held or free. */
+static bool is_worth_a_wait(const struct engine *e, const struct slot_job *j, uint32_t ref)
 {
-	return e->now.slow_ns >= e->masters.changed_ns + times * e->attempt_ns &&
-	       e->now.slow_ns >= j->news_ns + e->attempt_ns / AGAIN_PARTS;
+	bool fresh = e->now.slow_ns < j->news_ns + e->attempt_ns / AGAIN_PARTS;
+	bool patient = fresh || e->now.slow_ns < e->masters.changed_ns + PATIENCE * e->attempt_ns;
+	return (fresh && !learn_is_plain(e, j, ref)) ||
+	       (patient && learn_depends(e, j, ref, count_bits(missing(e, j))));
 }
 
 /* A lock that a client believes in is known to a master of every blocking set. A master that kept
@@ -120,15 +123,14 @@ static bool has_learnt(const struct engine *e, const struct slot_job *j)
 	unsigned told = count_bits(j->finished);
 	if (!j->keeps)
 		return told >= e->masters.blocking;
-	bool late = is_late(e, j, 1);
+	bool late = e->now.slow_ns >= e->masters.changed_ns + e->attempt_ns;
 	return told + own_report(e, j) >= e->masters.blocking_before &&
 	       (missing(e, j) == 0 || late);
 }
 
 static void settle(struct engine *e, struct slot_job *j)
 {
-	bool patient = !is_late(e, j, PATIENCE);
-	j->state = j->keeps && patient && missing(e, j) != 0 ? JOB_WEIGHING : JOB_SETTLING;
+	j->state = j->keeps && missing(e, j) != 0 ? JOB_WEIGHING : JOB_SETTLING;
 	j->cursor = slot_first_hash(e, j->slot);
 	recovery_look_at(e, e->now.slow_ns);
 }
@@ -188,6 +190,8 @@ static void finish_report(struct engine *e, struct slot_job *j, unsigned master)
 {
 	j->finished |= (uint16_t)(1u << master);
 	j->news_ns = e->now.slow_ns;
+	if (j->rest_until_ns > e->now.slow_ns)
+		j->rest_until_ns = e->now.slow_ns; /* it may be the report that it waits for */
 	if (j->kind != JOB_COMPARE)
 		ask_on(e, j);
 	else if (count_bits(j->finished) >= compare_needs(e))
@@ -276,7 +280,7 @@ static bool work_off(struct engine *e, struct slot_job *j)
 		if (j->state == JOB_CLEARING)
 			j->open |= !clear(e, j, v[i]);
 		else if (j->state == JOB_WEIGHING)
-			j->open |= learn_depends(e, j, v[i].ref, count_bits(missing(e, j)));
+			j->open |= is_worth_a_wait(e, j, v[i].ref);
 		else if (j->state == JOB_ENDING)
 			end_if_over(e, v[i]);
 		else if (j->kind == JOB_COMPARE)

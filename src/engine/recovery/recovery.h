@@ -77,6 +77,8 @@ bool learn_entry(struct engine *e, uint64_t hash, const struct sync_entry *s);
 /* Could the reports of @missing more masters make the entry, or its rival, a lock? */
 bool learn_depends(
 	const struct engine *e, const struct slot_job *j, uint32_t ref, unsigned missing);
+/* True if the reports so far show that the key is free, or that a confirmed lock holds it. */
+bool learn_is_plain(const struct engine *e, const struct slot_job *j, uint32_t ref);
 /* Enough masters have reported: decide whether the key is held, free or in doubt. */
 void learn_settle(struct engine *e, const struct slot_job *j, uint64_t hash, uint32_t ref);
 
