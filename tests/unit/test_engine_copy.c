@@ -444,6 +444,41 @@ static void test_copy_without_room(void **state)
 	fixture_free(f);
 }
 
+static void little_room_in_many_slots(struct engine_config *cfg)
+{
+	three_and_one(cfg);
+	if (cfg->self == REPLICA)
+		cfg->max_leases = 100;
+}
+
+/* Few slots are copied at a time. Those that do not fit must not keep the others, which have lost
+ * their master and still answer, from their turn. */
+static void test_copy_without_room_lets_other_slots_catch_up(void **state)
+{
+	(void)state;
+	enum { KEYS = 106 };
+	struct fixture *f = following(little_room_in_many_slots);
+	char keys[KEYS][16];
+	unsigned shown = 0;
+	for (unsigned i = 0; i < KEYS; i++) {
+		(void)snprintf(keys[i], sizeof keys[i], "key%u", i);
+		lock_ok(f, 1, keys[i], "old");
+	}
+	fixture_run_ms(f, 300);
+	fixture_crash(f, 2);
+	for (unsigned i = 0; i < KEYS; i++)
+		assert_true(fixture_is_ok(f, fixture_update(f, 1, keys[i], "old", "new")));
+	fixture_run_ms(f, 3000);
+	for (unsigned i = 0; i < KEYS; i++) {
+		if (local_read(f, REPLICA, keys[i])->r.outcome == OUT_NOTREADY)
+			continue;
+		assert_copy(f, keys[i], "new");
+		shown++;
+	}
+	assert_in_range(shown, KEYS / 2, 100);
+	fixture_free(f);
+}
+
 static unsigned scanned;
 
 static void count_item(void *arg, const struct scan_item *item)
@@ -548,6 +583,7 @@ int main(void)
 		cmocka_unit_test(test_copy_catches_up_at_once),
 		cmocka_unit_test(test_copy_dead_replica_leaves_nothing),
 		cmocka_unit_test(test_copy_without_room),
+		cmocka_unit_test(test_copy_without_room_lets_other_slots_catch_up),
 		cmocka_unit_test(test_copy_scan),
 		cmocka_unit_test(test_copy_of_own_locks),
 		cmocka_unit_test(test_copy_is_not_sticky),

@@ -55,11 +55,13 @@ static void due_at(struct engine *e, uint32_t ref, uint64_t due_ns)
 
 /* ---- places ---- */
 
-static void enqueue(struct engine *e, uint32_t ref)
+/* The slot asks for nothing before @due_ns, even if it has a place earlier. */
+static void enqueue(struct engine *e, uint32_t ref, uint64_t due_ns)
 {
 	struct copy *c = copy_at(e, ref);
 	wheel_remove(&e->copies.wheel, ref);
 	c->state = COPY_QUEUED;
+	c->due_ns = due_ns;
 	c->log = c->cursor = c->req = 0;
 	c->queue_next = 0;
 	if (e->copies.queue_head == 0)
@@ -84,7 +86,7 @@ static void fill_places(struct engine *e)
 		e->copies.places[i].used = true;
 		c->place = (uint8_t)(i + 1);
 		c->state = COPY_ASKING;
-		due_at(e, ref, e->now.slow_ns);
+		due_at(e, ref, c->due_ns > e->now.slow_ns ? c->due_ns : e->now.slow_ns);
 	}
 }
 
@@ -178,7 +180,7 @@ static void gap(struct engine *e, uint32_t ref, const struct msg *m)
 {
 	struct copy *c = copy_at(e, ref);
 	if (c->place == 0) {
-		enqueue(e, ref);
+		enqueue(e, ref, 0);
 		fill_places(e);
 		return;
 	}
@@ -244,19 +246,18 @@ static enum taken take_entries(
 	return TAKEN;
 }
 
-/* Something is missing from here on: not even the same log may be gone on with. */
+/* Something is missing from here on: not even the same log may be gone on with. A slot that does
+ * not fit goes to the end of the queue, for the slots in it show their old copies meanwhile. */
 static void spoilt(struct engine *e, uint32_t ref)
 {
 	struct copy *c = copy_at(e, ref);
 	not_whole(e, ref);
-	if (c->place == 0) {
-		enqueue(e, ref);
-		fill_places(e);
-		return;
-	}
-	c->state = COPY_ASKING;
-	c->log = c->cursor = 0;
-	next_master(e, ref, e->now.slow_ns + e->attempt_ns);
+	bool had_place = c->place != 0;
+	if (had_place)
+		leave_place(e, c);
+	c->tries += had_place;
+	enqueue(e, ref, had_place ? e->now.slow_ns + e->attempt_ns : 0);
+	fill_places(e);
 }
 
 /* False: it could not be taken in, and the slot begins anew. */
@@ -474,7 +475,7 @@ void copy_begin(struct engine *e)
 			e->recovery.slot_state[slot_of_ref(e, ref)] != SLOT_SILENT)
 			continue;
 		e->copies.active++;
-		enqueue(e, ref);
+		enqueue(e, ref, 0);
 	}
 	fill_places(e);
 }
