@@ -139,6 +139,44 @@ static void wait_that_ends_without_a_copy_is_not_null(void **state)
 	fixture_free(f);
 }
 
+/* It hears of no EXTEND any more, and its old entry runs out before it has a replica's copy. */
+static void master_that_becomes_a_replica_tells_of_no_end(void **state)
+{
+	struct fixture *f = fixture_new_masters(4, 4, NULL);
+	struct engine_members before = fixture_members(f, 1), m = fixture_next(&before, 0, REPLICA);
+	fixture_lock_ok(f, 1, "a", "v", 2000);
+	uint64_t tag = watch_at(f, REPLICA, OP_WAITRELEASE, "a");
+	for (unsigned id = 1; id <= REPLICA; id++) {
+		m.replica = id == REPLICA;
+		fixture_config(f, id, &m);
+	}
+	fixture_run_ms(f, 500);
+	assert_true(fixture_is_ok(f, fixture_extend(f, 1, "a", "v", 60000)));
+	fixture_run_ms(f, 3000);
+	assert_null(fixture_result(f, tag));
+	fixture_settled(f, REPLICA);
+	fixture_run_ms(f, 1000);
+	assert_null(fixture_result(f, tag));
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "a", "v")));
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
+/* Only masters 1 and 2 had the lock, and 2 has restarted. */
+static void key_in_doubt_is_not_called_unlocked(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "a", "v", 60000);
+	fixture_resync(f, 2);
+	fixture_run_ms(f, 5000);
+	assert_int_equal(fixture_stats(f, 2).shadows, 1);
+	uint64_t tag = fixture_op(f, 2,
+		(struct op_request){
+			.kind = OP_WAITRELEASE, .key = bytes_str("a"), .wait_ms = WAIT_MS});
+	assert_int_equal(fixture_outcome(f, tag), OUT_NOTREADY);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -148,6 +186,8 @@ int main(void)
 		cmocka_unit_test(lock_in_doubt_is_not_released),
 		cmocka_unit_test(removed_node_sends_its_watchers_away),
 		cmocka_unit_test(wait_that_ends_without_a_copy_is_not_null),
+		cmocka_unit_test(master_that_becomes_a_replica_tells_of_no_end),
+		cmocka_unit_test(key_in_doubt_is_not_called_unlocked),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,6 +25,12 @@ static void tell_lease(struct engine *e, struct op *op, enum observed event, con
 	r->value = lease_value(l);
 }
 
+bool key_is_in_doubt(struct engine *e, const struct op *op)
+{
+	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
+	return ref != 0 && !lease_is_live(lease_at(e, ref));
+}
+
 /* False: this node cannot say who holds the key. *ret NULL: nobody does. */
 static bool look(struct engine *e, const struct op *op, struct lease **ret)
 {
@@ -32,8 +38,7 @@ static bool look(struct engine *e, const struct op *op, struct lease **ret)
 	if (!slot_readable(e, op->slot))
 		return false;
 	*ret = lease_shown(e, op->hash, op_key(e, op));
-	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
-	return ref == 0 || lease_is_live(lease_at(e, ref));
+	return !key_is_in_doubt(e, op);
 }
 
 void observe_look(struct engine *e, struct op *op)

@@ -101,6 +101,8 @@ void queue_key_held(struct engine *e, uint64_t hash, struct bytes key);
 void queue_slot_copied(struct engine *e, uint16_t slot);
 
 /* ---- observe.c ---- */
+/* True if the key of @op is in doubt or in repair here. */
+bool key_is_in_doubt(struct engine *e, const struct op *op);
 void observe_start(struct engine *e, struct op *op);
 /* Tell the client what has changed since it was told last. */
 void observe_look(struct engine *e, struct op *op);

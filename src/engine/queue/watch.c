@@ -19,7 +19,9 @@ static void tell_waiters(struct engine *e, const struct queue *l, enum op_kind w
 {
 	if (l->lock_head != 0)
 		ticket_note_key(e, op_at(e, l->lock_head - 1), waited_for == OP_WAITRELEASE);
-	run_watchers(e, l, waited_for);
+	/* What is left from a time as a master hears of no EXTEND, so its end says nothing. */
+	if (slot_readable(e, slot_of(e, l->hash)))
+		run_watchers(e, l, waited_for);
 }
 
 void queue_key_ended(struct engine *e, uint64_t hash, struct bytes key)
@@ -99,7 +101,7 @@ void watch_start(struct engine *e, struct op *op)
 		return;
 	}
 	if (op->kind == OP_WAITRELEASE && !held) {
-		op_finish(e, op, OUT_NOTLOCKED);
+		op_finish(e, op, key_is_in_doubt(e, op) ? OUT_NOTREADY : OUT_NOTLOCKED);
 		return;
 	}
 	if (held)
