@@ -221,8 +221,10 @@ static void send_encoded(struct shard *s, uint8_t node, struct bytes msg)
 		.inc = peer->used->inc,
 		.node = node};
 	uint8_t *p = mail_room(s, peer, index, MAIL_PEER_OUT, sizeof head + msg.len);
-	if (p == NULL)
+	if (p == NULL) {
+		missed_out_mail(s, node);
 		return;
+	}
 	memcpy(p, &head, sizeof head);
 	memcpy(p + sizeof head, msg.p, msg.len);
 }
@@ -266,8 +268,13 @@ static void peer_out_mail(struct shard *s, const uint8_t *body, size_t bytes)
 		return;
 	}
 	/* Nothing meant for a dead incarnation reaches its successor (protocol.md 2.4, dst_inc). */
-	if (old || peer->own == NULL || peer->own->inc != head.inc) {
+	if (peer->own == NULL || peer->own->inc != head.inc) {
 		peer->count.msgs_dropped++;
+		return;
+	}
+	if (old) {
+		peer->count.msgs_dropped++;
+		peer->own->lost = true;
 		return;
 	}
 	link_append(s, peer->own, bytes_of(body + sizeof head, bytes - sizeof head), head.birth);
@@ -469,6 +476,8 @@ static void peer_link_mail(struct shard *s, unsigned from, const void *body, siz
 		return;
 	if (news.news == NEWS_DROPPED)
 		peer->missed = true;
+	else if (news.news == NEWS_LOST)
+		peer->own->lost = true;
 	else
 		link_drop(s, peer->own, "a malformed message");
 }
@@ -507,6 +516,8 @@ void peers_finish_loop(struct shard *s)
 		}
 		if (pl->open || (now >= pl->beat_due && frame_open(s, pl)))
 			frame_finish(s, pl);
+		if (pl->lost)
+			link_tell_loss(s, pl);
 	}
 }
 

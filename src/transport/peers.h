@@ -27,7 +27,8 @@ struct peer_link {
 	bool replaced; /* and another stream took its place */
 	bool heard;    /* a frame came */
 	bool tls;
-	uint64_t echo_mclk;    /* last clock reading of the peer */
+	bool lost;          /* this node has dropped a message for the peer, and has not told it */
+	uint64_t echo_mclk; /* last clock reading of the peer */
 	uint64_t echo_slow_ns; /* when we had it */
 	uint64_t clock_offset; /* from `fast` to link_clock() */
 	uint64_t heard_at, beat_due;
@@ -69,6 +70,7 @@ struct peer {
 	uint64_t missed_at;      /* when it was told last; 0: never */
 	uint64_t epoch_moved_at; /* its epoch or ours; 0: the engine has been told since */
 	uint64_t dropped_at;     /* this shard has last said NEWS_DROPPED */
+	uint64_t lost_at;        /* ... and NEWS_LOST */
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];
 	char version[VERSION_MAX_BYTES + 1];
 	struct peer_info count; /* its counters only */
@@ -105,6 +107,7 @@ enum link_news {
 	NEWS_MALFORMED, /* to the owner: what you passed on is no message */
 	NEWS_DROPPED,   /* to the owner: what you passed on came too late */
 	NEWS_MISSED,    /* messages of it may be lost */
+	NEWS_LOST,      /* to the owner: there was no room for a message to it */
 };
 
 struct mail_peer_link {
@@ -133,12 +136,16 @@ void tell_control(
 void missed_fresh_frame(struct shard *s, const struct peer_link *pl);
 /* A message that thread @from has passed on has become too old on its way to this one. */
 void missed_in_mail(struct shard *s, unsigned from, const struct mail_peer_in *head);
+/* There was no room for a message to @node on its way to the thread with the link. */
+void missed_out_mail(struct shard *s, uint8_t node);
 
 /* ---- peers_frames.c ---- */
 /* Append to the frame of this loop. A link that cannot take it is dropped. */
 void link_append(struct shard *s, struct peer_link *pl, struct bytes msg, uint64_t birth);
 /* The same with @m. Returns its bytes there, until more is appended; none: it is lost. */
 struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg *m);
+/* Make the peer look for what it has missed. No frame is open. */
+void link_tell_loss(struct shard *s, struct peer_link *pl);
 void link_drop(struct shard *s, struct peer_link *pl, const char *reason);
 /* False: the link was dropped. */
 bool frame_open(struct shard *s, struct peer_link *pl);

@@ -138,3 +138,15 @@ struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg
 	link_written(s, pl, result, s->now.mclk);
 	return result == 0 ? bytes_of(out->data + at, out->len - at) : (struct bytes){0};
 }
+
+/* A frame that echoes no time is too old. The peer drops its message unread, and compares. */
+void link_tell_loss(struct shard *s, struct peer_link *pl)
+{
+	uint64_t echo_mclk = pl->echo_mclk;
+	pl->lost = false;
+	pl->echo_mclk = 0;
+	(void)link_encode(s, pl, &(struct msg){.type = MSG_SYNC});
+	if (pl->open)
+		frame_finish(s, pl);
+	pl->echo_mclk = echo_mclk;
+}

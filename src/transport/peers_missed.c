@@ -90,3 +90,15 @@ void missed_in_mail(struct shard *s, unsigned from, const struct mail_peer_in *h
 	peer->dropped_at = s->now.mclk;
 	memcpy(mailbox_put(s->mail, from, MAIL_PEER_LINK, sizeof news), &news, sizeof news);
 }
+
+void missed_out_mail(struct shard *s, uint8_t node)
+{
+	struct peer *peer = s->peers->peer[node];
+	struct mail_peer_link news = news_of(node, peer->used->inc, NEWS_LOST);
+
+	if (peer->lost_at == s->now.mclk) /* once a turn */
+		return;
+	peer->lost_at = s->now.mclk;
+	memcpy(mailbox_put(s->mail, peer->used_index, MAIL_PEER_LINK, sizeof news), &news,
+		sizeof news);
+}

@@ -209,6 +209,56 @@ static void test_peers_notice_a_message_without_room_between_threads(void **stat
 	node_fini(&n);
 }
 
+/* Node 1 has two threads and node 2 one, so thread 1 of node 1 sends by thread 0. */
+static void lose_before_the_link(void (*lose)(struct node *sender))
+{
+	struct node a, b;
+	node_init(&a, 1, 2);
+	node_init(&b, 2, 1);
+	connect_nodes(&a, &b, 0, 1);
+	for (unsigned round = 0; round < 2; round++) {
+		unsigned before = missed_events(&b, 0);
+		if (round == 1)
+			lose(&a);
+		for (unsigned i = 0; i < 140; i++) { /* longer than a link rests */
+			node_loops(&a, 1);
+			node_loops(&b, 1);
+			world_ns += 50 * MS;
+		}
+		assert_int_equal(missed_events(&b, 0), before + round);
+	}
+	node_fini(&a);
+	node_fini(&b);
+}
+
+static void let_a_message_age(struct node *sender)
+{
+	queue_msg(sender, 1, 2, "k", 1);
+	thread_loop(&sender->thread[1]);
+	world_ns += 950 * MS;
+}
+
+static void fill_the_mailbox(struct node *sender)
+{
+	char key[KEY_MAX_BYTES + 1] = "";
+	memset(key, 'k', KEY_MAX_BYTES);
+	for (unsigned i = 0; i < 100000 && info_of(sender, 1, 2).msgs_dropped == 0; i++) {
+		queue_msg(sender, 1, 2, key, 1);
+		thread_loop(&sender->thread[1]);
+	}
+}
+
+/* Danger: heartbeats go on, so the receiver sees nothing of a loss inside the sender. */
+static void test_peers_tell_of_a_message_that_ages_before_its_link(void **state)
+{
+	lose_before_the_link(let_a_message_age);
+}
+
+static void test_peers_tell_of_a_message_without_room_before_its_link(void **state)
+{
+	lose_before_the_link(fill_the_mailbox);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void)
@@ -221,6 +271,8 @@ int main(void)
 		TEST(test_peers_notice_a_time_in_two_epochs),
 		TEST(test_peers_notice_a_message_that_ages_between_threads),
 		TEST(test_peers_notice_a_message_without_room_between_threads),
+		TEST(test_peers_tell_of_a_message_that_ages_before_its_link),
+		TEST(test_peers_tell_of_a_message_without_room_before_its_link),
 	};
 	log_set_level(LOG_ERROR);
 	return cmocka_run_group_tests_name("peers_missed", tests, NULL, NULL);
