@@ -110,7 +110,8 @@ static void take_link(
 	if (up) {
 		n->heard[link.node] = true;
 	} else {
-		peering_link_down(n->peering, &link);
+		if (!peering_link_down(n->peering, &link))
+			return;
 		voting_lost(n, link.node, link.peer_inc);
 	}
 	configuration_link(n, &link, up, now);

@@ -107,19 +107,22 @@ static void dial_due(struct peering *p)
 				dial(p, &p->targets[i], (uint16_t)k);
 }
 
-void peering_link_down(struct peering *p, const struct mail_link *link)
+bool peering_link_down(struct peering *p, const struct mail_link *link)
 {
 	struct target *t = target_of(p, link->node);
+	if (link->link_index >= THREADS_MAX ||
+		link->serial != p->serial[link->node][link->link_index])
+		return false;
 	handshake_forget(p->self, link->node, link->link_index, link->peer_inc);
 	log_debug("link %u to node %u is down", link->link_index, link->node);
-	if (t == NULL || link->link_index >= THREADS_MAX)
-		return;
+	if (t == NULL)
+		return true;
 	t->plain = false; /* it may be another release by now */
 	t->behind = false;
 	struct dial *d = &t->dials[link->link_index];
-	if (d->state != DIAL_UP || d->inc != link->peer_inc)
-		return;
-	target_dial_later(p, d);
+	if (d->state == DIAL_UP && d->inc == link->peer_inc)
+		target_dial_later(p, d);
+	return true;
 }
 
 /* ---- handshakes ---- */
@@ -176,6 +179,7 @@ static void hand_over(struct peering *p, struct conn *c)
 				    ? handshake_misnamed(p->self, h)
 				    : 0,
 		.follows = handshake_follows(h),
+		.serial = ++p->serial[h->node][link],
 		.link_index = link,
 		.links = links,
 		.peer_inc = h->inc,

@@ -59,4 +59,5 @@ void peering_poll_set(const struct peering *p, struct pollfd *set);
 /* Carry on with what poll found and with what time has brought. */
 void peering_work(struct peering *p, const struct pollfd *set);
 uint64_t peering_wait_ns(const struct peering *p);
-void peering_link_down(struct peering *p, const struct mail_link *link);
+/* False: the link is up, for a later connection was on its way to that thread. */
+bool peering_link_down(struct peering *p, const struct mail_link *link);

@@ -85,7 +85,8 @@ struct peering {
 	struct prng prng;
 	unsigned n_targets;
 	struct target targets[PEERING_TARGETS_MAX];
-	uint16_t links[NODE_ID_MAX + 1]; /* by node, as last agreed on; 0: never */
+	uint16_t links[NODE_ID_MAX + 1];              /* by node, as last agreed on; 0: never */
+	uint8_t serial[NODE_ID_MAX + 1][THREADS_MAX]; /* of the last connection of each link */
 	struct {
 		uint64_t what, at;
 	} said[SAID_MAX];

@@ -191,10 +191,12 @@ static void tell_threads(
 	route_set(s, &news);
 }
 
-void tell_control(
-	struct shard *s, enum control_mail what, uint8_t node, uint16_t index, uint64_t inc)
+void tell_control(struct shard *s, enum control_mail what, const struct peer_link *pl)
 {
-	struct mail_link news = {.node = node, .link_index = index, .peer_inc = inc};
+	struct mail_link news = {.node = pl->node,
+		.serial = pl->serial,
+		.link_index = pl->index,
+		.peer_inc = pl->inc};
 	memcpy(mailbox_put(s->mail, s->cfg.threads, what, sizeof news), &news, sizeof news);
 }
 
@@ -391,6 +393,19 @@ void peers_adopt(struct shard *s, const struct mail_adopt *a)
 	struct peer *peer = peer_get(p, a->node);
 	struct peer_link *pl = calloc(1, sizeof *pl);
 	struct link *link = s->env->ops->adopt(s->env, a->fd, LINK_PEER, a->addr, a->tls);
+	const struct peer_link fresh = {
+		.link = link,
+		.inc = a->peer_inc,
+		.index = a->link_index,
+		.node = a->node,
+		.serial = a->serial,
+		.tls = a->tls != NULL,
+		.echo_mclk = a->peer_mclk,
+		.echo_slow_ns = s->now.slow - (s->now.mclk - a->peer_mclk_at),
+		.clock_offset = s->now.mclk - s->now.fast,
+		.heard_at = s->now.mclk,
+		.beat_due = s->now.mclk,
+	};
 
 	if (peer == NULL || pl == NULL || link == NULL || !adopt_possible(s, a)) {
 		log_error("peer %u: link %u (%s) not taken: %s", a->node, a->link_index, a->addr,
@@ -401,21 +416,10 @@ void peers_adopt(struct shard *s, const struct mail_adopt *a)
 			link->user = NULL;
 			s->env->ops->close(s->env, link, false);
 		}
-		tell_control(s, MAIL_LINK_DOWN, a->node, a->link_index, a->peer_inc);
+		tell_control(s, MAIL_LINK_DOWN, &fresh);
 		return;
 	}
-	*pl = (struct peer_link){
-		.link = link,
-		.inc = a->peer_inc,
-		.index = a->link_index,
-		.node = a->node,
-		.tls = a->tls != NULL,
-		.echo_mclk = a->peer_mclk,
-		.echo_slow_ns = s->now.slow - (s->now.mclk - a->peer_mclk_at),
-		.clock_offset = s->now.mclk - s->now.fast,
-		.heard_at = s->now.mclk,
-		.beat_due = s->now.mclk,
-	};
+	*pl = fresh;
 	link->user = pl;
 	list_add_tail(&p->links, &pl->all);
 	if (peer->own != NULL) {
@@ -450,7 +454,7 @@ void peers_close(struct shard *s, struct link *link)
 			log_info("peer %u: link %u (%s) closed", pl->node, pl->index, link->addr);
 		peer->own = NULL;
 		peer_state_noted(s, peer);
-		tell_control(s, MAIL_LINK_DOWN, pl->node, pl->index, pl->inc);
+		tell_control(s, MAIL_LINK_DOWN, pl);
 		tell_threads(s, pl, peer->route[pl->index].links, NEWS_DOWN);
 	}
 	free(pl);

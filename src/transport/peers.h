@@ -23,9 +23,10 @@ struct peer_link {
 	uint64_t inc; /* the peer's incarnation, agreed in the handshake */
 	uint16_t index;
 	uint8_t node;
-	bool dropped;  /* closing: nothing more in or out */
-	bool replaced; /* and another stream took its place */
-	bool heard;    /* a frame came */
+	uint8_t serial; /* as in struct mail_adopt */
+	bool dropped;   /* closing: nothing more in or out */
+	bool replaced;  /* and another stream took its place */
+	bool heard;     /* a frame came */
 	bool tls;
 	bool lost;          /* this node has dropped a message for the peer, and has not told it */
 	uint64_t echo_mclk; /* last clock reading of the peer */
@@ -128,8 +129,7 @@ void *mail_room(struct shard *s, struct peer *peer, unsigned to, uint16_t type, 
 /* The next of @n messages of @epoch for slots of this shard. Returns how many are done. */
 unsigned peer_messages(struct shard *s, uint8_t node, uint64_t inc, uint64_t epoch,
 	const struct msg_in *m, unsigned n);
-void tell_control(
-	struct shard *s, enum control_mail what, uint8_t node, uint16_t index, uint64_t inc);
+void tell_control(struct shard *s, enum control_mail what, const struct peer_link *pl);
 
 /* ---- peers_missed.c ---- */
 /* A frame has come that is not too old. */

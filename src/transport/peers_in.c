@@ -159,7 +159,7 @@ static const char *frame_in(
 	/* Who sends frames has accepted our hello; a dialer does that after we have accepted its.
 	 */
 	if (!pl->heard)
-		tell_control(s, MAIL_LINK_HEARD, pl->node, pl->index, pl->inc);
+		tell_control(s, MAIL_LINK_HEARD, pl);
 	pl->heard = true;
 	pl->echo_mclk = h->mclk;
 	pl->echo_slow_ns = s->now.slow;

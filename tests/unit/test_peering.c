@@ -211,6 +211,12 @@ static bool greet(struct other *o, const struct hello *h, struct hello *ret)
 	return false;
 }
 
+static bool link_ends(const struct mail_adopt *a)
+{
+	return peering_link_down(w.peering,
+		&(struct mail_link){.node = a->node, .serial = a->serial, .peer_inc = a->peer_inc});
+}
+
 static struct hello hello_of(uint8_t id)
 {
 	struct hello h;
@@ -428,8 +434,35 @@ static void only_the_member_that_is_behind_is_told_the_configuration(void **stat
 	assert_int_equal(tell(1), 0);
 	assert_int_equal(tell(3), 0);
 	assert_int_equal(tell(3), 2);
-	peering_link_down(w.peering, &(struct mail_link){.node = 3, .peer_inc = 103});
+	assert_true(link_ends(&(struct mail_adopt){.node = 3, .peer_inc = 103}));
 	assert_int_equal(tell(3), 0);
+}
+
+static bool is_let_in(const struct hello *h)
+{
+	struct hello got;
+	unsigned before = w.links;
+	struct other o = dial(NULL);
+	assert_true(greet(&o, h, &got));
+	for (int i = 0; i < PATIENCE && !got.refused && w.links == before; i++)
+		turn();
+	part(&o);
+	return w.links > before;
+}
+
+/* A thread sees the end of a connection before it reads of the next one. Danger: the node counts as
+ * gone, and a second process with its id is let in beside it. */
+static void late_end_of_a_connection_ends_no_later_one(void **state)
+{
+	struct hello h = hello_of(3), twin = h;
+	twin.inc++;
+	assert_true(is_let_in(&h));
+	struct mail_adopt first = w.link;
+	assert_true(is_let_in(&h));
+	(void)link_ends(&first);
+	assert_false(is_let_in(&twin));
+	assert_true(link_ends(&w.link));
+	assert_true(is_let_in(&twin));
 }
 
 /* An earlier release closes when TLS begins. */
@@ -452,7 +485,7 @@ static void an_old_node_is_dialled_without_tls_until_its_link_ends(void **state)
 	assert_null(w.link.tls);
 	part(&o);
 	assert_logged("this node goes on without, as --peer-tls allow says");
-	peering_link_down(w.peering, &(struct mail_link){.node = 1, .peer_inc = h.inc});
+	assert_true(link_ends(&w.link));
 	o = accept_one();
 	assert_int_equal(first_byte(&o), TLS_FIRST_BYTE);
 	part(&o);
@@ -498,6 +531,7 @@ int main(void)
 		TEST(many_strangers_keep_no_node_out),
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
+		TEST(late_end_of_a_connection_ends_no_later_one),
 		TEST(an_old_node_is_dialled_without_tls_until_its_link_ends),
 		TEST(another_secret_costs_no_link_where_tls_is_not_required),
 		TEST(where_tls_is_required_there_is_no_way_without),

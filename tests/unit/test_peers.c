@@ -325,6 +325,7 @@ static void test_peers_refuse_a_link_of_another_thread(void **state)
 	struct mail_adopt a = {.fd = fd,
 		.node = 2,
 		.status = NODE_ACTIVE,
+		.serial = 7,
 		.link_index = 1,
 		.links = 2,
 		.peer_inc = 9};
@@ -333,6 +334,7 @@ static void test_peers_refuse_a_link_of_another_thread(void **state)
 	assert_true(ends[fd].closed);
 	assert_true(control_reads(&n, MAIL_LINK_DOWN, &down, sizeof down));
 	assert_int_equal(down.peer_inc, 9);
+	assert_int_equal(down.serial, 7);
 	a.fd = -1;
 	a.link_index = 0;
 	control_mail(&n, 0, MAIL_ADOPT, &a, sizeof a);

@@ -220,6 +220,10 @@ static void lose_before_the_link(void (*lose)(struct node *sender))
 		unsigned before = missed_events(&b, 0);
 		if (round == 1)
 			lose(&a);
+		for (unsigned i = 0; i < 500; i++) { /* nothing else becomes too old */
+			node_loops(&a, 1);
+			node_loops(&b, 1);
+		}
 		for (unsigned i = 0; i < 140; i++) { /* longer than a link rests */
 			node_loops(&a, 1);
 			node_loops(&b, 1);

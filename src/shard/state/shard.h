@@ -194,6 +194,7 @@ struct mail_adopt {
 	uint8_t status;   /* enum node_status, from the hello */
 	uint8_t misnamed; /* the first member that it knows by another address; 0: none */
 	bool follows;     /* it can act by a configuration with a longer max-lease */
+	uint8_t serial;   /* counts the connections of this link */
 	uint16_t link_index;
 	uint16_t links; /* links to this node: min(threads here, threads there) */
 	uint64_t peer_inc;
@@ -238,6 +239,7 @@ struct mail_progress {
 
 struct mail_link {
 	uint8_t node;
+	uint8_t serial; /* as in struct mail_adopt */
 	uint16_t link_index;
 	uint64_t peer_inc;
 };
