@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -90,6 +91,40 @@ static int settle_tls(char *why, size_t why_bytes)
 	return 0;
 }
 
+/* Without its end. False: there is none, or it is too long. */
+static bool read_line(FILE *from, char *ret, size_t bytes)
+{
+	if (!fgets(ret, (int)bytes, from))
+		return false;
+	size_t n = strcspn(ret, "\r\n");
+	bool whole = ret[n] != '\0' || n + 1 < bytes;
+	ret[n] = '\0';
+	return whole;
+}
+
+/* A pipe can be read once, and `elect` makes a client for each term. A regular file is left to the
+ * library, which reads it for each connection. */
+static int settle_file(char *why, size_t why_bytes)
+{
+	struct stat st;
+
+	if (stat(login.file, &st) != 0 || S_ISREG(st.st_mode)) {
+		login.security.password_file = login.file;
+		return 0;
+	}
+	FILE *pipe = fopen(login.file, "re");
+	if (pipe)
+		(void)setvbuf(pipe, NULL, _IONBF, 0); /* what follows the line is for others */
+	bool has_line = pipe && read_line(pipe, login.secret, sizeof login.secret);
+	if (pipe)
+		(void)fclose(pipe);
+	login.security.password = login.secret + (memcmp(login.secret, "\xef\xbb\xbf", 3) ? 0 : 3);
+	if (has_line && *login.security.password != '\0')
+		return 0;
+	(void)snprintf(why, why_bytes, "--passfile: no password can be read from %s", login.file);
+	return -1;
+}
+
 int login_settle(char *why, size_t why_bytes)
 {
 	const char *variable = getenv("LOCKER_AUTH");
@@ -109,7 +144,7 @@ int login_settle(char *why, size_t why_bytes)
 		}
 		login.security.password = login.secret;
 	} else if (login.file) {
-		login.security.password_file = login.file;
+		return settle_file(why, why_bytes);
 	} else if (variable && *variable) {
 		take_variable(variable);
 	} else if (login.user) {
@@ -160,17 +195,12 @@ bool secret_ask(const char *prompt, bool piped, char *ret, size_t bytes)
 		(void)fputs(prompt, tty);
 		(void)fflush(tty);
 	}
-	bool ok = fgets(ret, (int)bytes, from) != NULL;
+	bool ok = read_line(from, ret, bytes);
 	if (silent) {
 		(void)fputs("\n", tty);
 		(void)tcsetattr(fileno(tty), TCSAFLUSH, &before);
 	}
 	if (tty)
 		(void)fclose(tty);
-	if (!ok)
-		return false;
-	size_t n = strcspn(ret, "\r\n");
-	ok = ret[n] != '\0' || n + 1 < bytes;
-	ret[n] = '\0';
 	return ok;
 }

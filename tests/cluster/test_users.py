@@ -203,6 +203,25 @@ class Program(Guarded):
         self.assertNotIn("LOCKER_AUTH", done.stdout)
         self.assertNotIn(KIT, done.stdout)
 
+    def test_a_password_from_a_pipe_lasts_for_all_terms(self):
+        """As in `--passfile <(vault ...)`, which can be read once."""
+        node = self.cluster()[1]
+        reads, writes = os.pipe()
+        os.write(writes, f"\ufeff{KIT}\r\n".encode())
+        os.close(writes)
+        candidate = subprocess.Popen(
+            [LOCKER_CLI, "--node", node.address, "--user", "kit", "--passfile", f"/dev/fd/{reads}", "elect",
+             "deploy:chief", "--ttl", "2s", "--", "sh", "-c", "echo $LOCKER_TOKEN; exec sleep 600"],
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE, pass_fds=[reads])
+        os.close(reads)
+        self.addCleanup(put_away, candidate)
+        first = int(candidate.stdout.readline())
+        with node.client() as ops:
+            ops.cmd("BREAK", "deploy:chief", "TOKEN", first)
+        self.assertGreater(int(candidate.stdout.readline() or 0), first)
+        candidate.terminate()
+        candidate.communicate(timeout=60)
+
     def test_check_tells_who_would_go(self):
         cluster = self.cluster()
         other = self.path + ".other"
