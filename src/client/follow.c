@@ -137,6 +137,8 @@ static void majority_replied(
 	bool known = reply->outcome == LOCKER_OK || reply->outcome == LOCKER_NONE;
 
 	f->asked = NULL;
+	if (!f->watch)
+		return; /* the timer is for the next watch, which tells the state */
 	/* The node that is followed was faster. */
 	if (f->token != f->asked_token || f->node == SILENT ||
 		(f->node != BEHIND && !f->thorough)) {

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include <cmocka.h>
 
@@ -277,6 +278,29 @@ static void test_election_follows(void **state)
 	make_election(false);
 }
 
+/* Danger: the answer cancels the timer by which the election is observed anew, for good. */
+static void test_election_is_followed_again_after_a_late_answer(void **state)
+{
+	refollow();
+	struct fake_command *watch = follow(0, GRANTED("you", "9"));
+	world_answer(&world, watch, IS_FREE);
+	struct fake_command *asked = world_expect(&world, 0, "HOLDER k QUORUM");
+	assert_int_equal(shutdown(watch->fd, SHUT_RDWR), 0);
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		world.nodes[i].greeting = "-ERR max number of clients reached\r\n";
+	for (size_t i = 0; i < 4; i++)
+		world_settle(&world);
+	world_answer(&world, asked, "_\r\n");
+	world_settle(&world);
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		world.nodes[i].greeting = NULL;
+	world_pass(&world, 250);
+	follow(1, GRANTED("she", "12"));
+	struct locker_reply leader;
+	assert_int_equal(locker_election_leader(election, &leader), LOCKER_OK);
+	assert_string_equal(leader.value, "she");
+}
+
 static void test_election_names_of_others_stay_whole(void **state)
 {
 	refollow();
@@ -454,6 +478,7 @@ int main(void)
 		TEST(test_election_freed_in_its_own_callback),
 		TEST(test_election_deposed_by_another_thread_before_it_is_told),
 		TEST(test_election_followed_at_a_node_with_an_earlier_term),
+		TEST(test_election_is_followed_again_after_a_late_answer),
 		TEST(test_election_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_election", tests, NULL, NULL);
