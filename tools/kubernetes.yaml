@@ -7,9 +7,12 @@
 #   kubectl exec locker-0 -- locker nodes
 #
 # Put the image that tools/Containerfile builds where your cluster finds it, and its name below. Programs in the
-# cluster reach any node at locker:7401. There is no password: whoever reaches that port can take and break locks. For
-# users and TLS put their files into the Secret as well (src/server/security.md begins with that), and take the # off
-# the lines that name them. The page at 7701 shows locks to anybody.
+# cluster reach any node at locker:7401. Those on liblocker leave a node that is cut off sooner if they know each one:
+# locker-0.locker-nodes,locker-1.locker-nodes,locker-2.locker-nodes.
+#
+# There is no password: whoever reaches that port can take and break locks. For users and TLS put their files into the
+# Secret as well (src/server/security.md begins with that), and take the # off the lines that name them. The page at
+# 7701 shows locks to anybody.
 #
 # Where nodes run that have no secret yet, add --peer-tls=allow to args, and take it out when all have restarted.
 ---

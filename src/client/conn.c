@@ -279,6 +279,7 @@ static void note_failure(struct conn *conn, enum locker_outcome failure, const c
 		conn->failure = failure;
 	conn->failures++;
 	conn->next = NULL;
+	node_look_up_again(conn->client, &conn->client->nodes[conn->node]);
 	if (conn->lane != LANE_PULSE)
 		conn->node = (conn->node + 1) % conn->client->n_nodes;
 }
@@ -291,7 +292,7 @@ static int look_up_and_try(struct conn *conn)
 	if (conn->direct)
 		return try_address(conn, direct_address(conn));
 	if (!conn->next) {
-		int r = node_look_up(&c->nodes[conn->node], c->wake_fd);
+		int r = node_look_up(c, &c->nodes[conn->node]);
 		if (r == -EINPROGRESS) {
 			conn->state = CONN_LOOKING_UP;
 			return 0;
@@ -382,8 +383,7 @@ static void move_requests(struct conn *conn, struct list *requests, const char *
 	}
 }
 
-/* It takes no new requests, and neither do those beside it. */
-static void retire(struct conn *conn)
+void conn_retire(struct conn *conn)
 {
 	const struct list *all = &conn->client->conns;
 
@@ -407,7 +407,7 @@ void conn_leave_node(const struct conn *conn)
 		struct conn *other = container_of(l, struct conn, link);
 		if (other->node == conn->node && other->state == CONN_READY &&
 			lane_is_direct(other->lane))
-			retire(other);
+			conn_retire(other);
 	}
 }
 
@@ -448,7 +448,7 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	}
 	if (c->preferred == conn->node)
 		c->preferred = (conn->node + 1) % c->n_nodes;
-	retire(conn);
+	conn_retire(conn);
 	hand_over(conn, what);
 }
 
@@ -620,7 +620,7 @@ void conn_pass_over(struct conn *conn, struct request *r)
 	struct locker_client *c = conn->client;
 
 	request_take_off(r);
-	retire(conn);
+	conn_retire(conn);
 	if (c->preferred == conn->node)
 		c->preferred = (conn->node + 1) % c->n_nodes;
 	if (r->refusals < c->n_nodes)

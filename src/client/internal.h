@@ -222,8 +222,8 @@ void request_take_off(struct request *r);
 enum lane request_lane(const struct locker_client *c, const struct request *r);
 /* 0; 1: there is nothing to be said; -ENOBUFS. */
 int request_encode(struct request *r, struct locker_client *c, struct buf *out);
-/* 0: answered and freed; -EAGAIN: this node cannot serve it, try another; -EPROTO: this is no
- * answer to it. */
+/* 0: answered and freed; -ENOLINK: the same, and another node behind the client's only address may
+ * do better; -EAGAIN: this node cannot serve it, try another; -EPROTO: this is no answer to it. */
 int request_answer(struct locker_client *c, struct request *r, const struct resp_value *v);
 /* It cannot be answered any more; @failure: what is wrong with the nodes. */
 void request_fail(
@@ -304,8 +304,9 @@ void conn_free_dead(struct locker_client *c);
  * it is a direct one, by way of the ordinary one. */
 void conn_fail(struct conn *conn, enum locker_outcome failure, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* The node cannot serve @r: later requests go elsewhere too, while this connection serves what it
- * has. */
+/* It takes no new requests, and neither do those beside it. It serves what it has. */
+void conn_retire(struct conn *conn);
+/* The node cannot serve @r: later requests go elsewhere too. */
 void conn_pass_over(struct conn *conn, struct request *r);
 /* It has not answered in time: later requests of the other lanes do not wait for it, too. */
 void conn_leave_node(const struct conn *conn);
@@ -392,9 +393,11 @@ void pulse_fire(struct locker_client *c, struct timer *t);
 
 /* ---- names ---- */
 
-/* 0: node->found is there; -EINPROGRESS: @wake_fd will be written to; -ENOENT: no address could be
+/* 0: node->found is there; -EINPROGRESS: wake_fd will be written to; -ENOENT: no address could be
  * found for the name; or another -errno. */
-int node_look_up(struct node *node, int wake_fd);
+int node_look_up(struct locker_client *c, struct node *node);
+/* The node may have moved. Until the answer is here, its old addresses are used. */
+void node_look_up_again(struct locker_client *c, struct node *node);
 /* Nothing is under way. */
 bool node_is_looked_up(const struct node *node);
 void node_forget(struct node *node);

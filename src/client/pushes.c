@@ -19,6 +19,8 @@ static bool line_over(struct conn *conn, const struct resp_value *v)
 	int result = request_answer(conn->client, r, number + 1);
 	if (result == -EAGAIN)
 		conn_pass_over(conn, r);
+	else if (result == -ENOLINK)
+		conn_retire(conn);
 	return result != -EPROTO;
 }
 

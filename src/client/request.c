@@ -312,7 +312,8 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	if (r->raw)
 		raw_replied(c, r, &reply);
 	bool is_full = reply.outcome == LOCKER_LIMIT;
-	if (asks_another(r, &reply) && c->now_ns < r->end_ns &&
+	bool elsewhere = asks_another(r, &reply);
+	if (elsewhere && c->now_ns < r->end_ns &&
 		(++r->refusals < c->n_nodes || (!is_full && request_waits_on(c, r)))) {
 		r->unsure |= reply.outcome == LOCKER_UNKNOWN || (!r->raw && left_votes(r, &reply));
 		r->refusal = reply.outcome;
@@ -321,7 +322,7 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	reply.outcome = of_all_tries(r, reply.outcome);
 	reply.left_ms = left_ms(c, r, reply.valid_ms);
 	finish(c, r, &reply);
-	return 0;
+	return elsewhere && !is_full && c->n_nodes == 1 ? -ENOLINK : 0;
 }
 
 void request_fail(

@@ -48,6 +48,8 @@ static int answer(struct conn *conn, const struct resp_value *v)
 	int result = request_answer(c, r, v);
 	if (result == -EAGAIN)
 		conn_pass_over(conn, r);
+	else if (result == -ENOLINK)
+		conn_retire(conn);
 	return result == -EPROTO ? result : 0;
 }
 

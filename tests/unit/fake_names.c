@@ -8,12 +8,14 @@
 
 atomic_int names_asked;
 atomic_bool names_none;
+atomic_int names_port;
 static sem_t answers;
 
 void names_reset(void)
 {
 	names_asked = 0;
 	names_none = false;
+	names_port = 0;
 	(void)sem_init(&answers, 0, 0);
 }
 
@@ -44,7 +46,7 @@ int getaddrinfo(const char *restrict host, const char *restrict port,
 	if (found == NULL)
 		return EAI_MEMORY;
 	found->address = (struct sockaddr_in){.sin_family = AF_INET,
-		.sin_port = htons((uint16_t)atoi(port)),
+		.sin_port = htons((uint16_t)(is_name && names_port != 0 ? names_port : atoi(port))),
 		.sin_addr = address};
 	found->info = (struct addrinfo){.ai_family = AF_INET,
 		.ai_socktype = SOCK_STREAM,

@@ -6,6 +6,7 @@
 
 extern atomic_int names_asked; /* questions about names so far */
 extern atomic_bool names_none; /* the answer is that there is no such name */
+extern atomic_int names_port;  /* not 0: names have moved to this port */
 
 void names_reset(void);
 /* One question, that was asked or is to come. */

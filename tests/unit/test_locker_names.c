@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -11,19 +12,24 @@
 static struct fake_world world;
 static struct heard heard;
 
+static void replace_client(const char *nodes)
+{
+	struct locker_client_options options = {.nodes = nodes, .own_loop = true};
+	struct client_clock clock = world.client->clock;
+
+	assert_int_equal(locker_client_free(world.client), LOCKER_OK);
+	assert_int_equal(client_new(&options, clock, &world.client), LOCKER_OK);
+}
+
 static int setup(void **state)
 {
 	char nodes[64];
-	struct locker_client_options options = {.nodes = nodes, .own_loop = true};
-	struct client_clock clock;
 
 	names_reset();
-	world_open(&world, options);
-	clock = world.client->clock;
-	assert_int_equal(locker_client_free(world.client), LOCKER_OK);
+	world_open(&world, (struct locker_client_options){0});
 	(void)snprintf(nodes, sizeof nodes, "slow.example:%d,127.0.0.1:%d", world.nodes[0].port,
 		world.nodes[1].port);
-	assert_int_equal(client_new(&options, clock, &world.client), LOCKER_OK);
+	replace_client(nodes);
 	return 0;
 }
 
@@ -101,6 +107,74 @@ static void test_names_outlive_their_client(void **state)
 	world_open(&world, (struct locker_client_options){0});
 }
 
+static void use_one_name(void)
+{
+	char nodes[64];
+
+	(void)snprintf(nodes, sizeof nodes, "one.example:%d", world.nodes[0].port);
+	replace_client(nodes);
+	names_answer();
+	submit();
+	answer_at(0);
+}
+
+static void wait_for_the_name_server(void)
+{
+	for (unsigned i = 0; i < 10000 && !node_is_looked_up(&world.client->nodes[0]); i++)
+		(void)usleep(1000);
+}
+
+/* Danger: a rolling update gives each node another address, and the client loses all its locks. */
+static void test_names_are_looked_up_again_after_a_failure(void **state)
+{
+	use_one_name();
+	names_port = world.nodes[1].port;
+	fake_refuse(&world.nodes[0]);
+	world_settle(&world);
+	submit();
+	assert_int_equal(world_await(&world, &heard), LOCKER_CONNECT);
+	names_answer();
+	wait_for_the_name_server();
+	submit();
+	answer_at(1);
+	assert_int_equal(names_asked, 2);
+}
+
+static void test_names_keep_their_address_while_no_other_is_known(void **state)
+{
+	use_one_name();
+	names_none = true;
+	for (unsigned answered = 0; answered < 2; answered++) {
+		world.nodes[0].greeting = "-ERR max number of clients reached\r\n";
+		fake_hang_up(&world.nodes[0]);
+		world_settle(&world);
+		submit();
+		assert_int_equal(world_await(&world, &heard), LOCKER_CONNECT);
+		if (answered) {
+			names_answer();
+			wait_for_the_name_server();
+		}
+		world.nodes[0].greeting = NULL;
+		submit();
+		answer_at(0);
+	}
+}
+
+/* Danger: a balancer has put the connection on a node that is cut off, and each EXTEND goes there.
+ */
+static void test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal(void **state)
+{
+	use_one_name();
+	submit();
+	const struct fake_command *first = world_expect(&world, 0, "READ k");
+	world_answer(&world, first, "-NOQUORUM x\r\n");
+	assert_int_equal(world_await(&world, &heard), LOCKER_NOQUORUM);
+	world_settle(&world);
+	assert_int_equal(world.nodes[0].n_conns, 0);
+	submit();
+	answer_at(0);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -110,6 +184,9 @@ int main(void)
 		TEST(test_names_hold_up_nothing),
 		TEST(test_names_that_are_none),
 		TEST(test_names_outlive_their_client),
+		TEST(test_names_are_looked_up_again_after_a_failure),
+		TEST(test_names_keep_their_address_while_no_other_is_known),
+		TEST(test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal),
 	};
 	return cmocka_run_group_tests_name("locker_names", tests, NULL, NULL);
 }
