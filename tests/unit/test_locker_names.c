@@ -183,10 +183,11 @@ int main(void)
 		TEST(test_names_are_waited_for),
 		TEST(test_names_hold_up_nothing),
 		TEST(test_names_that_are_none),
-		TEST(test_names_outlive_their_client),
 		TEST(test_names_are_looked_up_again_after_a_failure),
 		TEST(test_names_keep_their_address_while_no_other_is_known),
 		TEST(test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal),
+		/* Last: its thread may take the answer to the next test's question. */
+		TEST(test_names_outlive_their_client),
 	};
 	return cmocka_run_group_tests_name("locker_names", tests, NULL, NULL);
 }
