@@ -156,6 +156,7 @@ enum mutant {
 	MUTANT_REPORT_TOLD,   /* a master reports what others have reported to it */
 	MUTANT_LEARN_REVIVES, /* what was released while a slot is learnt comes back */
 	MUTANT_NOTE_STAYS,    /* the note of an ABORT outlives the promise, and ends a lock */
+	MUTANT_OWN_ACCEPTED,  /* a master's own value stays accepted below a reported ballot */
 	MUTANT_JOINER_VOTES,  /* a new master votes with nothing in its memory */
 	MUTANT_REMOVED_VOTES, /* a master that was removed votes on */
 	MUTANT_REMOVED_DEAF,  /* ... or takes no ABORT, and holds up the others */

@@ -140,6 +140,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_REPORT_TOLD] = "report-told",
 	[MUTANT_LEARN_REVIVES] = "learn-revives",
 	[MUTANT_NOTE_STAYS] = "note-stays",
+	[MUTANT_OWN_ACCEPTED] = "own-accepted",
 	[MUTANT_JOINER_VOTES] = "joiner-votes",
 	[MUTANT_REMOVED_VOTES] = "removed-votes",
 	[MUTANT_REMOVED_DEAF] = "removed-deaf",

@@ -70,6 +70,7 @@ unit_tests = [
     ['recovery_told_absent', files('test_recovery_told_absent.c'), [fixture, engine_dep]],
     ['recovery_absent_master', files('test_recovery_absent_master.c'), [fixture, engine_dep]],
     ['recovery_aborted_adopted', files('test_recovery_aborted_adopted.c'), [fixture, engine_dep]],
+    ['recovery_overtaken_write', files('test_recovery_overtaken_write.c'), [fixture, engine_dep]],
     ['recovery_cut_holders', files('test_recovery_cut_holders.c'), [fixture, engine_dep]],
     ['recovery_quarantined', files('test_recovery_quarantined.c'), [fixture, engine_dep]],
     ['instant', files('test_instant.c'), [base_dep]],

@@ -124,12 +124,14 @@ static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint
 		return;
 	}
 	learn_forget_reports(e, l);
+	/* Its own value, too: the masters that accepted it may be a majority when there are fewer.
+	 */
+	lease_accept_reports(e, l);
 	if (!(l->flags & LEASE_REPORTED)) {
 		l->flags &= (uint16_t)~LEASE_STICKY;
 		return;
 	}
 	lease_flags(e, l, 0, LEASE_REPORTED);
-	lease_accept_reports(e, l);
 	if (!(l->flags & LEASE_UNCONFIRMED)) {
 		key_held(e, hash, lease_key(l));
 		return;
