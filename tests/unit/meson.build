@@ -71,6 +71,7 @@ unit_tests = [
     ['recovery_absent_master', files('test_recovery_absent_master.c'), [fixture, engine_dep]],
     ['recovery_aborted_adopted', files('test_recovery_aborted_adopted.c'), [fixture, engine_dep]],
     ['recovery_overtaken_write', files('test_recovery_overtaken_write.c'), [fixture, engine_dep]],
+    ['recovery_many_keys', files('test_recovery_many_keys.c'), [fixture, engine_dep]],
     ['recovery_cut_holders', files('test_recovery_cut_holders.c'), [fixture, engine_dep]],
     ['recovery_quarantined', files('test_recovery_quarantined.c'), [fixture, engine_dep]],
     ['instant', files('test_instant.c'), [base_dep]],

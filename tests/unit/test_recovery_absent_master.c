@@ -87,7 +87,7 @@ static void slot_that_a_client_needs_is_learnt_first(void **state)
 	struct engine_members before = fixture_members(f, 1), m = fixture_next(&before, 0, 3);
 	for (unsigned from = 1; from <= 3; from++)
 		for (unsigned to = 1; to <= 3; to++)
-			f->way_ms[from][to] = 20;
+			f->way_ms[from][to] = 40;
 	fixture_config_all(f, &m);
 	uint64_t tag = fixture_extend(f, 1, key_in(SLOTS - 1), "v", 60000);
 	fixture_run_ms(f, 500);

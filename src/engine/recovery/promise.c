@@ -30,11 +30,19 @@ static struct probe *probe_of(struct engine *e, struct lease *l, uint32_t ref)
 	side->probe = e->recovery.probe_free;
 	struct probe *p = &e->recovery.probes[side->probe - 1];
 	e->recovery.probe_free = p->next_free;
+	if (p->next_free == 0)
+		e->recovery.probes_full_ns = e->now.slow_ns;
 	p->uid = lease_uid(l);
 	p->lease = ref;
 	p->good = p->holds = 0;
 	p->round = (p->round + 1) & 0xfffff;
 	return p;
+}
+
+bool promise_probe_is_near(const struct engine *e)
+{
+	return e->recovery.probe_free == 0 &&
+	       e->now.slow_ns < e->recovery.probes_full_ns + e->attempt_ns;
 }
 
 void promises_forget_answers(struct engine *e)

@@ -63,7 +63,8 @@ static bool clear_own(struct engine *e, struct gathered g)
 	/* A coordinator that is away does not answer, but it may only act by the change later. */
 	bool there = l->node == e->cfg.self || e->masters.linked[l->node];
 	uint64_t patience_ns = there ? e->promise_ns : e->attempt_ns / AGAIN_PARTS;
-	if (!lease_is_live(l) || !(l->flags & LEASE_UNCONFIRMED) ||
+	bool asked_in_vain = lease_held_ns(l, &e->now) >= 2 * e->promise_ns;
+	if (!lease_is_live(l) || !(l->flags & LEASE_UNCONFIRMED) || asked_in_vain ||
 		e->now.slow_ns >= e->masters.changed_ns + patience_ns)
 		return true;
 	promise_ask(e, g.ref);
@@ -260,6 +261,16 @@ static void end_if_over(struct engine *e, struct gathered g)
 	lease_end(e, g.hash, g.ref);
 }
 
+/* A comparison verifies no faster than the others answer. Else most copies would find no probe, and
+ * still be here when this master is active. */
+static bool waits_for_probe(struct engine *e, struct slot_job *j)
+{
+	if (j->kind != JOB_COMPARE || !promise_probe_is_near(e))
+		return false;
+	j->rest_until_ns = e->now.slow_ns + WHEEL_TICK_NS;
+	return true;
+}
+
 /* One segment of the slot. False: there is more to do in it. No key is settled twice: the first
  * time forgets its reports. */
 static bool work_off(struct engine *e, struct slot_job *j)
@@ -271,7 +282,7 @@ static bool work_off(struct engine *e, struct slot_job *j)
 		struct bytes key = lease_key(lease_at(e, v[i].ref));
 		if (v[i].hash == j->cursor && key_cmp(key, bytes_of(j->key, j->key_bytes)) < 0)
 			continue;
-		if (!effects_room(e)) {
+		if (!effects_room(e) || waits_for_probe(e, j)) {
 			j->cursor = v[i].hash;
 			j->key_bytes = (uint16_t)key.len;
 			memcpy(j->key, key.p, key.len);
@@ -391,7 +402,8 @@ static void work_slices(struct engine *e, struct slot_job *j)
 		recovery_look_at(e, j->rest_until_ns);
 		return;
 	}
-	for (unsigned i = 0; i < slice && effects_room(e); i++) {
+	for (unsigned i = 0; i < slice && effects_room(e) && e->now.slow_ns >= j->rest_until_ns;
+		i++) {
 		if (!work_off(e, j))
 			continue;
 		if (j->state == JOB_WEIGHING)

@@ -3,8 +3,7 @@
 #include "engine/recovery/recovery.h"
 
 enum {
-	STOPPED_JOBS = 2, /* slots learnt at a time after a change of the masters */
-	LOST_PARTS = 8, /* there, a question without an answer is repeated after T_att over this */
+	LOST_PARTS = 8, /* after a change, a question is repeated after T_att over this */
 };
 
 bool slot_is_mine(const struct engine *e, unsigned slot)
@@ -60,26 +59,13 @@ void recovery_first(struct engine *e, uint16_t slot)
 	recovery_look_at(e, e->now.slow_ns);
 }
 
-/* It has enough reports, but a lock depends on that of a master that may be dead. */
-static bool waits_for_straggler(const struct slot_job *j)
-{
-	return j->rest_until_ns != 0 && (j->state == JOB_ASKING || j->state == JOB_WEIGHING);
-}
-
-/* Few slots at a time, so that each is soon done: a client may wait for any of them after a change
- * of the masters. A new master is not needed yet, and must not hold up clients. */
+/* A new master is not needed yet, and must not hold up clients: it learns one slot at a time. */
 bool slot_jobs_have_place(const struct engine *e)
 {
-	unsigned used = 0, most = STOPPED_JOBS;
-	if (e->recovery.in_background)
-		most = 1;
-	else if (e->recovery.restarted || e->recovery.comparing)
-		most = SLOT_JOBS;
-	for (unsigned i = 0; i < SLOT_JOBS; i++) {
+	unsigned used = 0;
+	for (unsigned i = 0; i < SLOT_JOBS; i++)
 		used += e->recovery.jobs[i].state != JOB_NONE;
-		most += waits_for_straggler(&e->recovery.jobs[i]);
-	}
-	return used < most && used < SLOT_JOBS;
+	return used < (e->recovery.in_background ? 1 : SLOT_JOBS);
 }
 
 void recovery_report_first(struct engine *e, uint16_t slot)

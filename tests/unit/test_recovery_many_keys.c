@@ -1,0 +1,114 @@
+/* Recovery of more keys than its pools have places (protocol.md 2.8, 2.11). */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+static const char *key_of(unsigned i)
+{
+	static char key[16];
+	(void)snprintf(key, sizeof key, "k%u", i);
+	return key;
+}
+
+static void much_room(struct engine_config *cfg)
+{
+	cfg->max_leases = 1 << 15;
+	cfg->max_ops = 1 << 14; /* releases are repeated */
+}
+
+static void lock_keys(struct fixture *f, unsigned id, unsigned keys)
+{
+	for (unsigned i = 0; i < keys; i++) {
+		fixture_lock_ok(f, id, key_of(i), "v", 60000);
+		f->n_results = 0;
+	}
+}
+
+static void set_ways(struct fixture *f, unsigned ms)
+{
+	for (unsigned from = 1; from <= f->n; from++)
+		for (unsigned to = 1; to <= f->n; to++)
+			f->way_ms[from][to] = ms;
+}
+
+static void cut_off_3(struct fixture *f, bool cut)
+{
+	for (unsigned id = 1; id <= 2; id++) {
+		fixture_cut(f, id, 3, cut);
+		fixture_link(f, id, 3, !cut);
+	}
+}
+
+/* Danger: only as many copies are verified as there are probes. The next master that restarts
+ * doubts the others, and the keys are shut until their leases would have ended. */
+static void master_is_active_when_its_dead_copies_are_gone(void **state)
+{
+	enum { KEYS = 10000 };
+	struct fixture *f = fixture_new(3, much_room);
+	lock_keys(f, 1, KEYS);
+	fixture_run_ms(f, 1500);
+	cut_off_3(f, true);
+	for (unsigned i = 0; i < KEYS; i++) {
+		assert_true(fixture_is_ok(f, fixture_release(f, 1, key_of(i), "v")));
+		f->n_results = 0;
+	}
+	fixture_run_ms(f, 5000);
+	set_ways(f, 20);
+	cut_off_3(f, false);
+	fixture_missed(f, 3);
+	assert_int_equal(fixture_stats(f, 3).leases, KEYS);
+	fixture_run_ms(f, 1);
+	for (unsigned ms = 0; ms < 10000 && !fixture_is_active(f, 3); ms++)
+		fixture_run_ms(f, 1);
+	assert_true(fixture_is_active(f, 3));
+	assert_int_equal(fixture_stats(f, 3).leases, 0);
+	fixture_free(f);
+}
+
+static void remove_3(struct fixture *f)
+{
+	struct engine_members before = fixture_members(f, 1), m = fixture_next(&before, 0, 3);
+	fixture_config_all(f, &m);
+}
+
+/* Danger: the slots wait for a coordinator that has long been silent about these promises. */
+static void old_promises_hold_up_no_change(void **state)
+{
+	struct fixture *f = fixture_new_masters(4, 3, NULL);
+	fixture_lose(f, 4, 0, MSG_CONFIRM);
+	lock_keys(f, 4, 20);
+	fixture_crash(f, 4);
+	fixture_let_go(f);
+	fixture_restart(f, 4);
+	fixture_run_ms(f, 5000);
+	remove_3(f);
+	fixture_run_ms(f, 500);
+	assert_int_equal(fixture_stats(f, 1).promises, 20);
+	assert_int_equal(fixture_stats(f, 1).slots_voting, 64);
+	fixture_free(f);
+}
+
+/* Danger: the last of 64 slots waits for 32 round trips, and short leases run out meanwhile. */
+static void far_masters_learn_many_slots_at_a_time(void **state)
+{
+	struct fixture *f = fixture_new_masters(3, 3, NULL);
+	set_ways(f, 20);
+	remove_3(f);
+	fixture_run_ms(f, 16 * 40);
+	assert_int_equal(fixture_stats(f, 1).slots_voting, 64);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(master_is_active_when_its_dead_copies_are_gone),
+		cmocka_unit_test(old_promises_hold_up_no_change),
+		cmocka_unit_test(far_masters_learn_many_slots_at_a_time),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
