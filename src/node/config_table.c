@@ -17,9 +17,23 @@ struct scale {
 	uint64_t factor;
 };
 
-static int set_prefixes(
-	const struct option *o, const char *value, void *into, char *why, size_t why_bytes)
+/* "a, b" is "a,b". What does not fit into @ret is left out. */
+static void drop_blanks_at_commas(const char *list, char *ret, size_t bytes)
 {
+	size_t n = 0;
+	for (const char *p = list; *p != '\0' && n + 1 < bytes; p++) {
+		bool beside = (n > 0 && ret[n - 1] == ',') || p[strspn(p, " \t")] == ',';
+		if (!beside || (*p != ' ' && *p != '\t'))
+			ret[n++] = *p;
+	}
+	ret[n] = '\0';
+}
+
+static int set_prefixes(
+	const struct option *o, const char *list, void *into, char *why, size_t why_bytes)
+{
+	char value[PREFIXES_MAX_BYTES + 2]; /* what is too long stays so */
+	drop_blanks_at_commas(list, value, sizeof value);
 	size_t len = strlen(value);
 	if (len == 0 || value[0] == ',' || value[len - 1] == ',' || strstr(value, ",,") != NULL) {
 		(void)snprintf(why, why_bytes,

@@ -165,7 +165,8 @@ static int read_amount(const struct measure *m, const char *value, uint64_t *ret
 		return r;
 	end += strspn(end, " \t");
 	uint64_t factor = factor_of(m, end);
-	if (factor == 0 || (factor == 1 && part != 0))
+	/* To many people 60.000 is sixty thousand. */
+	if (factor == 0 || (factor == 1 && (part != 0 || parts >= 1000)))
 		return -EINVAL;
 	if (whole >= UINT64_MAX / factor)
 		return -ERANGE;

@@ -119,6 +119,8 @@ static void test_options_redlock_prefixes(void **state)
 	assert_string_equal(cfg.redlock_idempotent, "dlm:,redlock/");
 	assert_int_equal(load_file("redlock-idempotent *\n", ""), 0);
 	assert_string_equal(cfg.redlock_idempotent, "*");
+	assert_int_equal(load_file("redlock-idempotent dlm: ,\tred lock/, x\n", ""), 0);
+	assert_string_equal(cfg.redlock_idempotent, "dlm:,red lock/,x");
 	assert_refused("--redlock-idempotent=", "none of them empty");
 	assert_refused("--redlock-idempotent ,a", "none of them empty");
 	assert_refused("--redlock-idempotent a,", "none of them empty");
@@ -255,6 +257,8 @@ static void test_options_numbers_have_bounds(void **state)
 	assert_refused("--slots 4097", "must be between 1 and 4096");
 	assert_refused("--slots -1", "is not a number");
 	assert_refused("--slots 1x", "is not a number");
+	assert_refused("--slots 1.000", "is not a number"); /* a thousand, to many */
+	assert_refused("--max-lease 60.000", "is not a number");
 	assert_refused("--slots=", "is not a number");
 	assert_refused("--slots 18446744073709551617", "must be between 1 and 4096");
 	assert_refused("--id 256", "must be between 1 and 255");
