@@ -124,7 +124,8 @@ static int next_end(const sigset_t *set)
 	return number;
 }
 
-/* The first signal to end stops the node in good order, another one the process at once. */
+/* The first signal to end stops the node in good order, another one the process at once. But a
+ * terminal that closes sends two: the shell's and the kernel's. */
 static void *serve(void *arg)
 {
 	sigset_t set = taken();
@@ -134,7 +135,8 @@ static void *serve(void *arg)
 						    : "SIGTERM");
 	(void)notify_say("STOPPING=1\nSTATUS=finishes what clients have asked for");
 	locker_node_stop(to.node);
-	(void)next_end(&set);
+	while (next_end(&set) == SIGHUP)
+		;
 	log_warn("second signal: leaving at once");
 	_exit(LEFT_AT_ONCE);
 }

@@ -176,6 +176,15 @@ class Signals(TestCase):
             os.makedirs(cluster[1].state_dir)
             self.assertEqual(self.terminal(cluster).terminate(signal.SIGHUP), 0)
 
+    def test_a_terminal_hangs_up_twice(self):
+        """The shell passes the signal on, and the kernel sends another when the shell is gone."""
+        with Cluster(1, start=False) as cluster:
+            os.makedirs(cluster[1].state_dir)
+            node = self.terminal(cluster)
+            while node.process.poll() is None:
+                node.process.send_signal(signal.SIGHUP)
+            self.assertEqual(node.wait_exit(), 0)
+
     def test_nohup_outlives_the_terminal(self):
         with Cluster(1, start=False) as cluster:
             os.makedirs(cluster[1].state_dir)
