@@ -170,18 +170,20 @@ int config_adopt(struct config *c, const struct membership *m, const char *sourc
 	return r;
 }
 
-static bool has_state_file(const struct config *c, char ret_path[PATH_MAX_BYTES + 32])
+bool config_has_state_file(
+	const struct config *c, unsigned id, char ret_path[CONFIG_STATE_PATH_BYTES])
 {
-	(void)snprintf(ret_path, PATH_MAX_BYTES + 32, "%s/node-%u.state", c->state_dir, c->id);
-	return !c->ephemeral && access(ret_path, F_OK) == 0;
+	(void)snprintf(ret_path, CONFIG_STATE_PATH_BYTES, "%s/node-%u.state", c->state_dir, id);
+	return access(ret_path, F_OK) == 0;
 }
 
 /* Does a configuration in force tell the constants that were not said? A start finds out; only a
  * check has to know before. */
 static bool begins_anew(const struct config *c)
 {
-	char path[PATH_MAX_BYTES + 32];
-	return c->check && c->join[0] == '\0' && !has_state_file(c, path);
+	char path[CONFIG_STATE_PATH_BYTES];
+	return c->check && c->join[0] == '\0' &&
+	       (c->ephemeral || !config_has_state_file(c, c->id, path));
 }
 
 /* What a configuration in force may still tell is not judged yet. */
@@ -325,8 +327,8 @@ static void print_stranger(const struct config *c, FILE *out)
 /* The members that a node has written down win over the options. */
 static void print_state_file(const struct config *c, FILE *out)
 {
-	char path[PATH_MAX_BYTES + 32];
-	if (has_state_file(c, path))
+	char path[CONFIG_STATE_PATH_BYTES];
+	if (!c->ephemeral && config_has_state_file(c, c->id, path))
 		(void)fprintf(out,
 			"# %s exists: its members win over masters and join, and new-cluster is "
 			"ignored\n",

@@ -115,6 +115,22 @@ int config_check_users(const struct config *c, char *why, size_t why_bytes);
 void config_help(FILE *out);
 /* What a node would use, and from where, as lines that --config reads. */
 void config_print(const struct config *c, FILE *out);
+enum { CONFIG_STATE_PATH_BYTES = PATH_MAX_BYTES + 32 };
+/* Has --state-dir a state file of node @id? */
+bool config_has_state_file(
+	const struct config *c, unsigned id, char ret_path[CONFIG_STATE_PATH_BYTES]);
+
+/* ---- config_state.c: the options beside the state file ---- */
+struct state;
+/* 0, or -EINVAL with a whole sentence in @why: @found, read from @path, is of another node, cluster
+ * or constants. */
+int config_fits_state(const struct config *c, const struct state *found, const char *path,
+	char *why, size_t why_bytes);
+/* The same of the file that a start would find, if this user may read it. A node may be using it.
+ */
+int config_check_state(const struct config *c, char *why, size_t why_bytes);
+/* At a start without a state: log the files that stand for locks of which it will not know. */
+void config_warn_of_state_files(const struct config *c, bool begins_alone);
 
 /* ---- config_tls.c: TLS for clients ---- */
 /* Do the options go together? 0, or -EINVAL with @why. */

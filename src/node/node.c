@@ -107,23 +107,6 @@ static int init_identity(struct node *n, char *why, size_t why_bytes)
 	return 0;
 }
 
-/* What a state file has to agree with: 0 for what was not said. */
-static struct state said_state(const struct node *n)
-{
-	const struct config *c = &n->cfg;
-	struct state s = {.node = n->self.node,
-		.reg.committed = {
-			.slots = (uint16_t)(c->said_slots ? c->slots : 0),
-			.max_lease_ms = c->said_max_lease ? c->max_lease_ms : 0,
-			.attempt_ms = c->said_attempt ? c->attempt_ms : 0,
-			.drift_ppm = c->said_drift ? c->drift_ppm : 0,
-			.n_masters = (uint8_t)c->n_masters,
-		}};
-	memcpy(s.reg.committed.masters, c->masters, sizeof s.reg.committed.masters);
-	memcpy(s.cluster, c->cluster, sizeof s.cluster);
-	return s;
-}
-
 /* --masters and the file both say where the others are. As long as --masters say who they are, too,
  * they come first. What comes second is tried when the first does not answer: a machine may have
  * moved, and either may not know it yet. */
@@ -161,7 +144,6 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 {
 	if (n->cfg.ephemeral)
 		return STATE_FRESH;
-	struct state want = said_state(n);
 	struct state found;
 	int r = state_file_open(&n->file, n->cfg.state_dir, n->self.node, &found, why, why_bytes);
 	if (r < 0)
@@ -179,7 +161,7 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 		log_warn("%s is empty: what was in it is lost", n->file.path);
 	if (r != STATE_LOADED)
 		return STATE_FRESH;
-	r = state_check(&want, &found, n->file.path, why, why_bytes);
+	r = config_fits_state(&n->cfg, &found, n->file.path, why, why_bytes);
 	if (r != 0)
 		return r;
 	n->file_loaded = true;
@@ -228,6 +210,7 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 	bool master = membership_role(m, n->self.node) == ROLE_MASTER;
 	bool alone = master && m->n_masters == 1;
 	n->self.first_boot = c->new_cluster && master;
+	config_warn_of_state_files(c, alone && n->self.first_boot);
 	/* A file may have been lost. A cluster of this node alone has nobody who could know better:
 	 * what it may have promised is over with the leases that it may have granted. */
 	n->forgetful = !n->self.first_boot && !alone;
@@ -354,7 +337,7 @@ static int write_first_state(struct node *n, char *why, size_t why_bytes)
 		return fail(r, why, why_bytes,
 			"cannot write %s: %s; make room on its disk, or let this user write it. "
 			"With another --state-dir this node has lost its memory: start it without "
-			"--new-cluster then",
+			"--new-cluster then, and never again with this file",
 			n->file.path, strerror(-r));
 	if (r != 0)
 		state_file_undo(&n->file); /* the next start is a first one still */

@@ -331,6 +331,17 @@ int state_file_open(struct state_file *f, const char *dir, uint8_t node, struct 
 	return r;
 }
 
+int state_file_peek(const char *path, struct state *ret, char *why, size_t why_bytes)
+{
+	struct state_file f = {.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), .dir_fd = -1};
+	if (f.fd < 0)
+		return STATE_FRESH;
+	(void)snprintf(f.path, sizeof f.path, "%s", path);
+	int r = load(&f, ret, why, why_bytes);
+	state_file_close(&f);
+	return r;
+}
+
 int state_file_write(struct state_file *f, const struct state *s)
 {
 	CHECK(state_valid(s));

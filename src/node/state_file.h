@@ -46,6 +46,9 @@ enum { STATE_FRESH = 0, STATE_LOADED = 1, STATE_EMPTIED = 2 };
  * (-EBADMSG), written by a version with another format (-EPROTONOSUPPORT). */
 int state_file_open(struct state_file *f, const char *dir, uint8_t node, struct state *ret,
 	char *why, size_t why_bytes);
+/* As state_file_open(), but it only reads, also beside a node that runs. STATE_FRESH too if @path
+ * cannot be opened. */
+int state_file_peek(const char *path, struct state *ret, char *why, size_t why_bytes);
 /* Make @s durable: file and, the first time, directory. 0, or -errno: the slot written last
  * successfully still stands; try again. -ENOENT: the file was removed or replaced meanwhile. */
 int state_file_write(struct state_file *f, const struct state *s);

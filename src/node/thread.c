@@ -363,8 +363,8 @@ static void settle_kept(struct node *n)
 	if (whole)
 		return;
 	log_warn("no room for all leases that this node held when it was stopped: it starts "
-		 "without them, and waits until they have ended (raise --max-leases or "
-		 "--max-memory)");
+		 "without them, and waits until they have ended. They are gone now: raise "
+		 "--max-leases or --max-memory for the next time");
 	n->kept = false;
 	fill_budgets(n, n->cfg.threads);
 	for (unsigned i = 0; i < n->cfg.threads; i++) {

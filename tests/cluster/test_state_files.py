@@ -174,6 +174,17 @@ class Foreign(Case):
                          **{option: value})
         self.welcome_again(node)
 
+    def test_a_check_refuses_what_the_start_would(self):
+        """An operator checks, and then restarts a node that runs well."""
+        node = self.cluster[3]
+        for more, said in (({}, None), ({"max_lease": 3000}, "--max-lease 2000"), ({"cluster": "other"}, '"test"'),
+                           ({"masters": f"3={node.peer_address}"}, "other --masters")):
+            done = subprocess.run([*node.command(**more), "--check-config"], capture_output=True, text=True,
+                                  timeout=60, check=False)
+            self.assertEqual(done.returncode, 2 if said else 0, done.stderr)
+            self.assertIn(said or "", done.stderr)
+        self.cluster.close()
+
     def test_in_use(self):
         node, twin = self.cluster[3], harness.Node(self.cluster, 3)
         twin.log_path += ".twin"
@@ -194,6 +205,28 @@ class Foreign(Case):
         os.rmdir(path)
         os.rename(path + ".kept", path)
         self.welcome_again(node)
+
+
+class PassedOver(TestCase):
+    """A node alone has nobody who could tell it of the locks that another file stands for."""
+
+    def test_a_file_of_another_id(self):
+        with Cluster(1, masters=None) as cluster:
+            node = cluster[1]
+            node.terminate()
+            node.start(id=2)
+            self.assertIn(f"{state_path(node)} is of another node", node.log())
+
+    def test_its_own_file_while_it_keeps_none(self):
+        with Cluster(1) as cluster:
+            node = cluster[1]
+            node.terminate()
+            words = [*node.command(), "--ephemeral"]
+            with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as process:
+                first = process.stderr.readline()
+                process.kill()
+            self.assertIn(f"{state_path(node)} is passed over", first)
+            node.start()
 
 
 class OldCopies(Case):

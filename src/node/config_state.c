@@ -1,0 +1,52 @@
+/* The options beside the state files in --state-dir. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "node/config.h"
+#include "node/state_file.h"
+
+int config_fits_state(const struct config *c, const struct state *found, const char *path,
+	char *why, size_t why_bytes)
+{
+	/* 0 for what was not said. */
+	struct state said = {.node = (uint8_t)c->id,
+		.reg.committed = {
+			.slots = (uint16_t)(c->said_slots ? c->slots : 0),
+			.max_lease_ms = c->said_max_lease ? c->max_lease_ms : 0,
+			.attempt_ms = c->said_attempt ? c->attempt_ms : 0,
+			.drift_ppm = c->said_drift ? c->drift_ppm : 0,
+			.n_masters = (uint8_t)c->n_masters,
+		}};
+	memcpy(said.reg.committed.masters, c->masters, sizeof said.reg.committed.masters);
+	memcpy(said.cluster, c->cluster, sizeof said.cluster);
+	return state_check(&said, found, path, why, why_bytes);
+}
+
+int config_check_state(const struct config *c, char *why, size_t why_bytes)
+{
+	char path[CONFIG_STATE_PATH_BYTES];
+	struct state found;
+	if (c->ephemeral || !config_has_state_file(c, c->id, path))
+		return 0;
+	int r = state_file_peek(path, &found, why, why_bytes);
+	if (r == STATE_LOADED)
+		return config_fits_state(c, &found, path, why, why_bytes);
+	return r < 0 ? r : 0;
+}
+
+void config_warn_of_state_files(const struct config *c, bool begins_alone)
+{
+	char path[CONFIG_STATE_PATH_BYTES];
+	if (c->ephemeral && config_has_state_file(c, c->id, path))
+		log_warn("%s is passed over, and will not know of the locks that are granted now: "
+			 "before a start with it, stop this node and wait for --max-lease",
+			path);
+	for (unsigned id = 1; begins_alone && !c->ephemeral && id <= NODE_ID_MAX; id++)
+		if (id != c->id && config_has_state_file(c, id, path))
+			log_warn("%s is of another node. If that was this one with another --id, "
+				 "its "
+				 "locks are forgotten, and may be granted a second time",
+				path);
+}
