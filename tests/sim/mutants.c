@@ -41,6 +41,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RENEW_ONCE] = "renew-once",
 	[MUTANT_HELD_UNCOMPARED] = "held-uncompared",
 	[MUTANT_VOTE_UNWATCHED] = "vote-unwatched",
+	[MUTANT_SHORTEN_TWICE] = "shorten-twice",
 	[MUTANT_EXTEND_UNDECIDED] = "extend-undecided",
 	[MUTANT_RELEASE_NOT_OWN] = "release-not-own",
 	[MUTANT_RELEASE_ONCE] = "release-once",

@@ -20,9 +20,9 @@ EVENTS = 20000
 # that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
-# Neither random runs nor placed faults have found these: test_engine_resync and test_engine_config do,
-# test_engine_master, test_release_unanswered, test_recovery_aborted_adopted and test_recovery_overtaken_write.
-UNIT_TESTED = ("sync-promiseless", "learn-revives", "older-confirm", "release-refused", "note-stays", "own-accepted")
+# Neither random runs nor placed faults have found these. Appendix A of protocol.md names the unit tests that do.
+UNIT_TESTED = ("sync-promiseless", "learn-revives", "older-confirm", "release-refused", "note-stays", "own-accepted",
+               "shorten-twice")
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
 # This drill runs beside nodes of the first release.

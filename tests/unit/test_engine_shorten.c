@@ -196,6 +196,34 @@ static void test_shorten_among_older_nodes_is_not_claimed(void **state)
 	fixture_free(f);
 }
 
+/* A hands its lock over, with a short lease. B reads that, which finishes the write, and extends.
+ * Danger: A's coordinator has been overtaken, writes once more, and cuts B's lease. */
+static void test_shorten_does_not_cut_the_lease_of_the_next_owner(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "a", 30000);
+	fixture_delay(f, 1, 0, MSG_ACCEPT);
+	fixture_delay(f, 2, 3, MSG_READ);
+	uint64_t set = fixture_op(f, 1,
+		(struct op_request){.kind = OP_UPDATE,
+			.key = bytes_str("k"),
+			.value = bytes_str("a"),
+			.new_value = bytes_str("b"),
+			.ttl_ms = 3000,
+			.has_ttl = true,
+			.exact = true});
+	fixture_run_ms(f, 60);
+	uint64_t read = fixture_read(f, 2, "k", true);
+	assert_int_equal(fixture_outcome(f, read), OUT_OK);
+	assert_string_equal(fixture_result(f, read)->value, "b");
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 2, "k", "b", 60000)), OUT_OK);
+	fixture_let_go(f);
+	fixture_run_ms(f, 3500);
+	assert_int_equal(fixture_lock_at_last(f, 3, "k", "c", 10000), OUT_HELD);
+	assert_int_equal(fixture_outcome(f, set), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -208,6 +236,7 @@ int main(void)
 		cmocka_unit_test(test_shorten_delivered_twice),
 		cmocka_unit_test(test_shorten_without_a_promise_lengthens_only),
 		cmocka_unit_test(test_shorten_among_older_nodes_is_not_claimed),
+		cmocka_unit_test(test_shorten_does_not_cut_the_lease_of_the_next_owner),
 	};
 	return cmocka_run_group_tests_name("engine_shorten", tests, NULL, NULL);
 }

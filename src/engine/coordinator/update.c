@@ -60,6 +60,13 @@ static void send_learned(struct engine *e, const struct op *op, uint16_t mask, s
 		(void)master_handle(e, op->hash, &m, &reply);
 }
 
+/* A new value that is written once more may have been read, and extended by its new owner. */
+static bool may_shorten_with(const struct engine *e, const struct op *op, enum accept_kind kind)
+{
+	return kind == ACCEPT_NEW ||
+	       (kind == ACCEPT_OWN && bytes_eq(op_value(e, op), op_new_value(e, op)));
+}
+
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
 	uint64_t op_id, uint64_t base_op)
 {
@@ -89,7 +96,7 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 		.remaining_ns = remaining_ns,
 		.lease_ms = kind != ACCEPT_IDENTITY && op->has_ttl ? op->ttl_ms : 0,
 	};
-	if (op->exact && kind != ACCEPT_IDENTITY && !sticky)
+	if (op->exact && !sticky && may_shorten_with(e, op, kind))
 		m.flags |= MSG_SHORTEN;
 	round_begin(e, op, &m, witnesses);
 	send_learned(e, op, reachable & (uint16_t)~witnesses, m);
