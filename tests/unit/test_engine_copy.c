@@ -452,7 +452,7 @@ static void little_room_in_many_slots(struct engine_config *cfg)
 }
 
 /* Few slots are copied at a time. Those that do not fit must not keep the others, which have lost
- * their master and still answer, from their turn. */
+ * their master, from their turn. */
 static void test_copy_without_room_lets_other_slots_catch_up(void **state)
 {
 	(void)state;
@@ -476,6 +476,35 @@ static void test_copy_without_room_lets_other_slots_catch_up(void **state)
 		shown++;
 	}
 	assert_in_range(shown, KEYS / 2, 100);
+	fixture_free(f);
+}
+
+/* A slot that waits for its turn hears of no EXTEND. Its leases must not be taken for over. */
+static void test_copy_that_waits_for_its_turn_tells_of_no_end(void **state)
+{
+	(void)state;
+	enum { KEYS = 64, TTL_MS = 1500 };
+	struct fixture *f = following(three_and_one);
+	char keys[KEYS][16];
+	uint64_t tags[KEYS];
+	for (unsigned i = 0; i < KEYS; i++) {
+		(void)snprintf(keys[i], sizeof keys[i], "key%u", i);
+		fixture_lock_ok(f, 1, keys[i], "v", TTL_MS);
+	}
+	fixture_run_ms(f, 50);
+	for (unsigned i = 0; i < KEYS; i++)
+		tags[i] = watch(f, OP_WAITRELEASE, keys[i], 50000);
+	for (unsigned id = 1; id <= 3; id++)
+		f->way_ms[id][REPLICA] = f->way_ms[REPLICA][id] = 50;
+	fixture_crash(f, 3);
+	for (unsigned round = 0; round < 12; round++) {
+		for (unsigned i = 0; i < KEYS; i++)
+			assert_true(fixture_is_ok(f, fixture_extend(f, 1, keys[i], "v", TTL_MS)));
+		fixture_run_ms(f, TTL_MS / 3);
+	}
+	assert_true(is_whole(f));
+	for (unsigned i = 0; i < KEYS; i++)
+		assert_null(fixture_result(f, tags[i]));
 	fixture_free(f);
 }
 
@@ -584,6 +613,7 @@ int main(void)
 		cmocka_unit_test(test_copy_dead_replica_leaves_nothing),
 		cmocka_unit_test(test_copy_without_room),
 		cmocka_unit_test(test_copy_without_room_lets_other_slots_catch_up),
+		cmocka_unit_test(test_copy_that_waits_for_its_turn_tells_of_no_end),
 		cmocka_unit_test(test_copy_scan),
 		cmocka_unit_test(test_copy_of_own_locks),
 		cmocka_unit_test(test_copy_is_not_sticky),

@@ -180,6 +180,7 @@ static void gap(struct engine *e, uint32_t ref, const struct msg *m)
 {
 	struct copy *c = copy_at(e, ref);
 	if (c->place == 0) {
+		not_whole(e, ref); /* it hears of no EXTEND while it waits */
 		enqueue(e, ref, 0);
 		fill_places(e);
 		return;
@@ -247,7 +248,7 @@ static enum taken take_entries(
 }
 
 /* Something is missing from here on: not even the same log may be gone on with. A slot that does
- * not fit goes to the end of the queue, for the slots in it show their old copies meanwhile. */
+ * not fit goes to the end of the queue. */
 static void spoilt(struct engine *e, uint32_t ref)
 {
 	struct copy *c = copy_at(e, ref);
@@ -528,7 +529,7 @@ void copies_validate(const struct engine *e)
 		whole += readable;
 		queued += c->state == COPY_QUEUED;
 		places += c->place != 0;
-		CHECK(!readable || c->state == COPY_ASKING || c->state == COPY_QUEUED);
+		CHECK(!readable || c->state == COPY_ASKING);
 		/* To be copied anew it takes a place, and keeps it until it is whole. */
 		CHECK(c->state != COPY_ASKING || readable || c->place != 0);
 		CHECK((c->state != COPY_PURGING && c->state != COPY_PAGING) || c->place != 0);
