@@ -35,37 +35,66 @@ static void set_ways(struct fixture *f, unsigned ms)
 			f->way_ms[from][to] = ms;
 }
 
-static void cut_off_3(struct fixture *f, bool cut)
+static void cut_from_3(struct fixture *f, unsigned id, bool cut)
 {
-	for (unsigned id = 1; id <= 2; id++) {
-		fixture_cut(f, id, 3, cut);
-		fixture_link(f, id, 3, !cut);
-	}
+	fixture_cut(f, id, 3, cut);
+	fixture_link(f, id, 3, !cut);
+	if (!cut)
+		fixture_missed(f, 3);
 }
 
 /* Danger: only as many copies are verified as there are probes. The next master that restarts
  * doubts the others, and the keys are shut until their leases would have ended. */
-static void master_is_active_when_its_dead_copies_are_gone(void **state)
+static void miss_releases(unsigned second_link_ms)
 {
 	enum { KEYS = 10000 };
 	struct fixture *f = fixture_new(3, much_room);
 	lock_keys(f, 1, KEYS);
 	fixture_run_ms(f, 1500);
-	cut_off_3(f, true);
+	cut_from_3(f, 1, true);
+	cut_from_3(f, 2, true);
 	for (unsigned i = 0; i < KEYS; i++) {
 		assert_true(fixture_is_ok(f, fixture_release(f, 1, key_of(i), "v")));
 		f->n_results = 0;
 	}
 	fixture_run_ms(f, 5000);
 	set_ways(f, 20);
-	cut_off_3(f, false);
-	fixture_missed(f, 3);
+	cut_from_3(f, 1, false);
+	fixture_run_ms(f, second_link_ms);
+	cut_from_3(f, 2, false);
 	assert_int_equal(fixture_stats(f, 3).leases, KEYS);
 	fixture_run_ms(f, 1);
 	for (unsigned ms = 0; ms < 10000 && !fixture_is_active(f, 3); ms++)
 		fixture_run_ms(f, 1);
 	assert_true(fixture_is_active(f, 3));
 	assert_int_equal(fixture_stats(f, 3).leases, 0);
+	fixture_free(f);
+}
+
+/* The first questions reach one master only, and keep their probes. */
+static void master_is_active_when_its_dead_copies_are_gone(void **state)
+{
+	miss_releases(0);
+	miss_releases(200);
+	miss_releases(8000);
+}
+
+/* Danger: the promises that all have keep the probes, or those of master 1 alone get them once in
+ * T_promise. Their keys are shut when the next master restarts. */
+static void promises_of_a_dead_coordinator_are_all_verified(void **state)
+{
+	enum { OF_ALL = 1500, KEYS = 10000 };
+	struct fixture *f = fixture_new_masters(4, 3, much_room);
+	fixture_lose_reply(f, 0, 4, MSG_TRYLOCK);
+	for (unsigned i = 0; i < KEYS; i++) {
+		f->cut[4][2] = f->cut[4][3] = i >= OF_ALL;
+		(void)fixture_lock(f, 4, key_of(i), "v", 60000);
+	}
+	fixture_crash(f, 4);
+	set_ways(f, 1);
+	assert_int_equal(fixture_stats(f, 1).promises, KEYS);
+	fixture_run_ms(f, 7000);
+	assert_int_equal(fixture_stats(f, 1).promises, OF_ALL);
 	fixture_free(f);
 }
 
@@ -107,6 +136,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(master_is_active_when_its_dead_copies_are_gone),
+		cmocka_unit_test(promises_of_a_dead_coordinator_are_all_verified),
 		cmocka_unit_test(old_promises_hold_up_no_change),
 		cmocka_unit_test(far_masters_learn_many_slots_at_a_time),
 	};

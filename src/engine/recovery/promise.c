@@ -42,7 +42,7 @@ static struct probe *probe_of(struct engine *e, struct lease *l, uint32_t ref)
 bool promise_probe_is_near(const struct engine *e)
 {
 	return e->recovery.probe_free == 0 &&
-	       e->now.slow_ns < e->recovery.probes_full_ns + e->attempt_ns;
+	       e->now.slow_ns < e->recovery.probes_full_ns + e->promise_ns + e->attempt_ns;
 }
 
 void promises_forget_answers(struct engine *e)
@@ -53,12 +53,27 @@ void promises_forget_answers(struct engine *e)
 	}
 }
 
-static void ask_fellows(struct engine *e, uint32_t ref)
+/* Entries come due in bursts, and would again after T_promise. */
+static void wait_for_probe(struct engine *e, uint32_t ref)
+{
+	uint64_t due_ns = e->now.slow_ns + prng_below(&e->prng, e->attempt_ns / 2);
+	if (due_ns >= lease_at(e, ref)->end_ns)
+		return;
+	wheel_remove(&e->table.wheel, ref);
+	wheel_add(&e->table.wheel, ref, due_ns + WHEEL_TICK_NS);
+}
+
+/* False: no probe is free, and the entry comes due again soon. */
+static bool ask_fellows(struct engine *e, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
 	struct probe *p = probe_of(e, l, ref);
+	if (p == NULL && promise_probe_is_near(e)) {
+		wait_for_probe(e, ref);
+		return false;
+	}
 	if (p == NULL)
-		return;
+		return true;
 	uint64_t hash = hash_bytes(lease_key(l));
 	/* A seal would keep late votes from a young lock. If it is over, its end has sealed it. */
 	bool young = lease_is_live(l) && lease_held_ns(l, &e->now) < e->attempt_ns;
@@ -71,6 +86,7 @@ static void ask_fellows(struct engine *e, uint32_t ref)
 		.req = PROBE_REQ | (uint64_t)p->round << 16 | (uint64_t)(p - e->recovery.probes),
 	};
 	send_masters(e, (uint16_t)(e->masters.links_up & ~p->good), &m);
+	return true;
 }
 
 /* This node is its coordinator, too. */
@@ -178,12 +194,12 @@ void promise_due(struct engine *e, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
 	if (!(l->flags & LEASE_UNCONFIRMED) || !lease_is_live(l)) {
-		ask_fellows(e, ref); /* granted long ago: its coordinator knows no more */
+		(void)ask_fellows(e, ref); /* granted long ago: its coordinator knows no more */
 		return;
 	}
 	/* The second time round the coordinator was silent for a whole T_promise. */
-	if (l->flags & LEASE_ASKED)
-		ask_fellows(e, ref);
+	if ((l->flags & LEASE_ASKED) && !ask_fellows(e, ref))
+		return;
 	l->flags |= LEASE_ASKED;
 	promise_ask(e, ref);
 }
@@ -191,7 +207,7 @@ void promise_due(struct engine *e, uint32_t ref)
 void promise_verify_now(struct engine *e, uint32_t ref)
 {
 	lease_verify(e, ref);
-	ask_fellows(e, ref);
+	(void)ask_fellows(e, ref);
 }
 
 /* So many hold the instance that the others cannot rule it out: there is nothing to verify, and
@@ -200,10 +216,11 @@ static void note_holder(struct engine *e, struct probe *p, uint16_t by)
 {
 	struct lease *l = lease_at(e, p->lease);
 	p->holds |= by;
-	if (count_bits(p->holds) + 1U < e->masters.majority || !lease_is_live(l) ||
-		(l->flags & LEASE_UNCONFIRMED))
+	if (count_bits(p->holds) + 1U < e->masters.majority || !lease_is_live(l))
 		return;
 	promise_drop_answers(e, l);
+	if (l->flags & LEASE_UNCONFIRMED)
+		return; /* it is asked about again */
 	/* A reason that came after the question needs another one. */
 	l->flags &= (uint16_t) ~(l->flags & LEASE_ASKED ? LEASE_ASKED : LEASE_VERIFY);
 }

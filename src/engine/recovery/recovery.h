@@ -113,7 +113,8 @@ void promises_init(struct engine *e);
 void promise_due(struct engine *e, uint32_t ref);
 /* Ask the other masters at once whether they hold this lock. */
 __attribute__((cold)) void promise_verify_now(struct engine *e, uint32_t ref);
-/* True if all probes are in use, but one is worth a wait: they have changed hands lately. */
+/* True if all probes are in use, but one is worth a wait: they were taken lately, or are yet to
+ * be asked again. */
 bool promise_probe_is_near(const struct engine *e);
 /* A young lock or promise: if its coordinator may be gone, let the other masters vote for it, too.
  */

@@ -133,7 +133,8 @@ struct recovery {
 				    * waits for the comparison after the last one */
 	uint64_t compared_ns;      /* slow clock; not 0: since then all slots are compared */
 	uint64_t compare_after_ns; /* slow clock; not before: the last pass left something out */
-	uint64_t probes_full_ns;   /* slow clock: the last free probe was taken */
+	uint64_t probes_full_ns;   /* slow clock: the last free probe was taken, or a link came up
+				      since */
 	uint64_t due_ns;           /* slow clock; UINT64_MAX: nothing to do */
 	uint64_t job_seq;
 	struct slot_job jobs[SLOT_JOBS];
