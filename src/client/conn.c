@@ -383,7 +383,8 @@ static void move_requests(struct conn *conn, struct list *requests, const char *
 	}
 }
 
-void conn_retire(struct conn *conn)
+/* It takes no new requests, and neither do those beside it. */
+static void retire(struct conn *conn)
 {
 	const struct list *all = &conn->client->conns;
 
@@ -397,6 +398,15 @@ void conn_retire(struct conn *conn)
 	}
 }
 
+void conn_dial_anew(struct conn *conn)
+{
+	bool has_rested = conn->client->now_ns - conn->ready_ns >= REST_MS * NS_PER_MS;
+
+	/* A program that talks for itself may count on its connection. */
+	if (has_rested && conn->lane != LANE_RAW)
+		retire(conn);
+}
+
 void conn_leave_node(const struct conn *conn)
 {
 	const struct locker_client *c = conn->client;
@@ -407,7 +417,7 @@ void conn_leave_node(const struct conn *conn)
 		struct conn *other = container_of(l, struct conn, link);
 		if (other->node == conn->node && other->state == CONN_READY &&
 			lane_is_direct(other->lane))
-			conn_retire(other);
+			retire(other);
 	}
 }
 
@@ -448,7 +458,7 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	}
 	if (c->preferred == conn->node)
 		c->preferred = (conn->node + 1) % c->n_nodes;
-	conn_retire(conn);
+	retire(conn);
 	hand_over(conn, what);
 }
 
@@ -518,6 +528,8 @@ bool conn_greeted(struct conn *conn, const struct resp_value *v)
 	}
 	timer_cancel(&c->timers, &conn->timer);
 	conn->state = CONN_READY;
+	conn->ready_ns = c->now_ns;
+	conn->next = NULL;
 	conn->failures = 0;
 	conn->slow = conn->cut_short = false;
 	conn->why[0] = '\0';
@@ -620,7 +632,7 @@ void conn_pass_over(struct conn *conn, struct request *r)
 	struct locker_client *c = conn->client;
 
 	request_take_off(r);
-	conn_retire(conn);
+	retire(conn);
 	if (c->preferred == conn->node)
 		c->preferred = (conn->node + 1) % c->n_nodes;
 	if (r->refusals < c->n_nodes)

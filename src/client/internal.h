@@ -274,6 +274,7 @@ struct conn {
 	bool tls_wants_write; /* before it can read on */
 	size_t node;
 	size_t failures;
+	int64_t ready_ns;      /* since when it is CONN_READY */
 	bool slow;             /* a node did not greet in the time it had: it gets more */
 	struct addrinfo *next; /* address of the node to try after this one */
 	struct buf out, in;
@@ -304,9 +305,11 @@ void conn_free_dead(struct locker_client *c);
  * it is a direct one, by way of the ordinary one. */
 void conn_fail(struct conn *conn, enum locker_outcome failure, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* It takes no new requests, and neither do those beside it. It serves what it has. */
-void conn_retire(struct conn *conn);
-/* The node cannot serve @r: later requests go elsewhere too. */
+/* Its node has no quorum. Later requests get another connection, which a balancer may lead to
+ * another node. */
+void conn_dial_anew(struct conn *conn);
+/* The node cannot serve @r: later requests go elsewhere too, while this connection serves what it
+ * has. */
 void conn_pass_over(struct conn *conn, struct request *r);
 /* It has not answered in time: later requests of the other lanes do not wait for it, too. */
 void conn_leave_node(const struct conn *conn);

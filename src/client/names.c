@@ -21,20 +21,28 @@ bool node_is_looked_up(const struct node *node)
 	return !node->lookup || lookup_is_done(node->lookup);
 }
 
-/* A name that has no address now keeps the one that it had. */
-static void take_addresses(struct locker_client *c, struct node *node)
+/* A connection has yet to try some of the present addresses. */
+static bool is_being_dialled(const struct locker_client *c, const struct node *node)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		const struct conn *conn = container_of(l, const struct conn, link);
+		if (&c->nodes[conn->node] == node && conn->next)
+			return true;
+	}
+	return false;
+}
+
+/* If a look-up is done. A name that has no address now keeps the one that it had. */
+static void take_addresses(const struct locker_client *c, struct node *node)
 {
 	struct addrinfo *found = NULL;
-	int r = lookup_take(node->lookup, &found);
 
+	if (!node->lookup || !lookup_is_done(node->lookup) || is_being_dialled(c, node))
+		return;
+	int r = lookup_take(node->lookup, &found);
 	node->lookup = NULL;
 	if (r != 0)
 		return;
-	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
-		struct conn *conn = container_of(l, struct conn, link);
-		if (&c->nodes[conn->node] == node)
-			conn->next = NULL; /* it points into the old ones */
-	}
 	if (node->found)
 		freeaddrinfo(node->found);
 	node->found = found;
@@ -46,8 +54,7 @@ int node_look_up(struct locker_client *c, struct node *node)
 
 	if (r < 0)
 		return r;
-	if (node->lookup && lookup_is_done(node->lookup))
-		take_addresses(c, node);
+	take_addresses(c, node);
 	if (node->found)
 		return 0;
 	return node->lookup ? -EINPROGRESS : -ENOENT;
@@ -57,8 +64,7 @@ void node_look_up_again(struct locker_client *c, struct node *node)
 {
 	if (!node->found)
 		return;
-	if (node->lookup && lookup_is_done(node->lookup))
-		take_addresses(c, node);
+	take_addresses(c, node);
 	if (!node->lookup)
 		(void)look_up(node, c->wake_fd);
 }

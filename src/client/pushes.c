@@ -20,7 +20,7 @@ static bool line_over(struct conn *conn, const struct resp_value *v)
 	if (result == -EAGAIN)
 		conn_pass_over(conn, r);
 	else if (result == -ENOLINK)
-		conn_retire(conn);
+		conn_dial_anew(conn);
 	return result != -EPROTO;
 }
 

@@ -319,10 +319,11 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 		r->refusal = reply.outcome;
 		return -EAGAIN;
 	}
+	bool cut_off = reply.outcome == LOCKER_NOQUORUM || reply.outcome == LOCKER_UNKNOWN;
 	reply.outcome = of_all_tries(r, reply.outcome);
 	reply.left_ms = left_ms(c, r, reply.valid_ms);
 	finish(c, r, &reply);
-	return elsewhere && !is_full && c->n_nodes == 1 ? -ENOLINK : 0;
+	return elsewhere && cut_off && c->n_nodes == 1 ? -ENOLINK : 0;
 }
 
 void request_fail(

@@ -9,13 +9,14 @@
 atomic_int names_asked;
 atomic_bool names_none;
 atomic_int names_port;
+atomic_int names_second_port;
 static sem_t answers;
 
 void names_reset(void)
 {
 	names_asked = 0;
 	names_none = false;
-	names_port = 0;
+	names_port = names_second_port = 0;
 	(void)sem_init(&answers, 0, 0);
 }
 
@@ -42,7 +43,7 @@ int getaddrinfo(const char *restrict host, const char *restrict port,
 	}
 	if (is_name && names_none)
 		return EAI_NONAME;
-	found = calloc(1, sizeof *found);
+	found = calloc(2, sizeof *found);
 	if (found == NULL)
 		return EAI_MEMORY;
 	found->address = (struct sockaddr_in){.sin_family = AF_INET,
@@ -52,6 +53,12 @@ int getaddrinfo(const char *restrict host, const char *restrict port,
 		.ai_socktype = SOCK_STREAM,
 		.ai_addr = (struct sockaddr *)&found->address,
 		.ai_addrlen = sizeof found->address};
+	if (is_name && names_second_port != 0) {
+		found[1] = found[0];
+		found[1].address.sin_port = htons((uint16_t)names_second_port);
+		found[1].info.ai_addr = (struct sockaddr *)&found[1].address;
+		found->info.ai_next = &found[1].info;
+	}
 	*ret = &found->info;
 	return 0;
 }

@@ -160,19 +160,61 @@ static void test_names_keep_their_address_while_no_other_is_known(void **state)
 	}
 }
 
+static size_t connections_after(const char *refusal)
+{
+	submit();
+	world_answer(&world, world_expect(&world, 0, "READ k"), refusal);
+	(void)world_await(&world, &heard);
+	world_settle(&world);
+	return world.nodes[0].n_conns;
+}
+
 /* Danger: a balancer has put the connection on a node that is cut off, and each EXTEND goes there.
  */
 static void test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal(void **state)
 {
 	use_one_name();
-	submit();
-	const struct fake_command *first = world_expect(&world, 0, "READ k");
-	world_answer(&world, first, "-NOQUORUM x\r\n");
-	assert_int_equal(world_await(&world, &heard), LOCKER_NOQUORUM);
-	world_settle(&world);
-	assert_int_equal(world.nodes[0].n_conns, 0);
+	assert_int_equal(
+		connections_after("-NOQUORUM x\r\n"), 1); /* or a loop would use up the ports */
+	world_pass(&world, 250);
+	assert_int_equal(
+		connections_after("-NOTREADY x\r\n"), 1); /* a node that stops takes RELEASE */
+	assert_int_equal(connections_after("-NOQUORUM x\r\n"), 0);
 	submit();
 	answer_at(0);
+}
+
+/* The first address is silent. Danger: an answer of the name server makes it skip the second. */
+static void test_names_are_not_replaced_under_a_connection_that_tries_them(void **state)
+{
+	struct locker_command extend = {.verb = LOCKER_EXTEND,
+		.key = locker_text("k"),
+		.value = locker_text("v"),
+		.ttl_ms = 9000};
+	struct heard extended = {0};
+
+	names_second_port = world.nodes[1].port;
+	use_one_name();
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		world.nodes[i].greeting = "-ERR max number of clients reached\r\n";
+	fake_hang_up(&world.nodes[0]);
+	world_settle(&world);
+	submit();
+	assert_int_equal(world_await(&world, &heard), LOCKER_CONNECT);
+	world.nodes[0].silent = true;
+	world.nodes[1].greeting = NULL;
+	assert_int_equal(locker_submit(world.client, &extend, heard_fn, &extended), LOCKER_OK);
+	world_settle(&world);
+	names_answer();
+	wait_for_the_name_server();
+	submit();
+	fake_hang_up(&world.nodes[0]);
+	for (unsigned i = 0; i < 1000 && world.nodes[1].n_commands < 2 && !extended.calls; i++)
+		world_step(&world);
+	assert_int_equal(extended.calls, 0);
+	assert_int_equal(world.nodes[1].n_commands, 2);
+	world_close(&world); /* it calls back */
+	world_open(&world, (struct locker_client_options){0});
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -186,6 +228,7 @@ int main(void)
 		TEST(test_names_are_looked_up_again_after_a_failure),
 		TEST(test_names_keep_their_address_while_no_other_is_known),
 		TEST(test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal),
+		TEST(test_names_are_not_replaced_under_a_connection_that_tries_them),
 		/* Last: its thread may take the answer to the next test's question. */
 		TEST(test_names_outlive_their_client),
 	};
