@@ -129,7 +129,7 @@ static enum locker_outcome check(
 		*ret_why = "this key's prefix is reserved for LAG";
 		return LOCKER_USAGE;
 	}
-	if (verb_has_ttl(command->verb) && command->ttl_ms > n->cfg.max_lease_ms) {
+	if (verb_has_ttl(command->verb) && command->ttl_ms > n->max_lease_ms) {
 		*ret_why = "the lease is above max-lease";
 		return LOCKER_LIMIT;
 	}
@@ -187,7 +187,7 @@ static void make_probe(struct node *n, struct op_request *op, char key[KEY_MAX_B
 		(unsigned long long)atomic_fetch_add_explicit(&n->probes, 1, memory_order_relaxed));
 	op->key = bytes_of(key, PROBE_PREFIX_BYTES + (size_t)bytes);
 	op->value = bytes_str("lag");
-	op->ttl_ms = n->cfg.max_lease_ms < 1000 ? n->cfg.max_lease_ms : 1000;
+	op->ttl_ms = n->max_lease_ms < 1000 ? n->max_lease_ms : 1000;
 	op->has_ttl = true;
 }
 

@@ -207,8 +207,9 @@ struct node {
 	char why[320];      /* it could not go on */
 	_Atomic bool ready; /* locker_node_ready() */
 	_Atomic struct health health;
-	_Atomic uint32_t turns;  /* of the control thread */
-	_Atomic uint64_t probes; /* LAGs of guests */
+	_Atomic uint32_t max_lease_ms; /* that of `cfg`, for other threads */
+	_Atomic uint32_t turns;        /* of the control thread */
+	_Atomic uint64_t probes;       /* LAGs of guests */
 };
 
 /* A node in somebody's program: embed.c, and its calls in calls.c. */

@@ -249,6 +249,7 @@ static int init_state(struct node *n, char *why, size_t why_bytes)
 	r = config_adopt(&n->cfg, &n->state.reg.committed,
 		n->file_loaded ? n->file.path : "the cluster", why, why_bytes);
 	n->self.threads = (uint16_t)n->cfg.threads;
+	n->max_lease_ms = n->cfg.max_lease_ms;
 	return r;
 }
 
@@ -493,7 +494,7 @@ void node_ready_line(const struct locker_node *node, char *ret, size_t bytes)
 	uint64_t ask_ns = engine_restart_wait_ns(c->attempt_ms, c->drift_ppm);
 	bool stopped = n->restart.kind == RESTART_STOPPED;
 	uint64_t vote_ns = engine_quarantine_ns(
-		stopped ? n->left_ms : c->max_lease_ms, c->attempt_ms, c->drift_ppm);
+		stopped ? n->left_ms : n->max_lease_ms, c->attempt_ms, c->drift_ppm);
 	bool waits = n->role == ROLE_MASTER && (stopped || n->restart.kind == RESTART_EMPTY);
 	if (n->restart.kind == RESTART_KEPT && !n->restart.alone)
 		(void)snprintf(wait, sizeof wait,

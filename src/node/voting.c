@@ -469,7 +469,7 @@ void voting_longer_lease(struct node *n, uint32_t max_lease_ms)
 	uint64_t was_ns = engine_quarantine_ns(c->max_lease_ms, c->attempt_ms, c->drift_ppm);
 	uint64_t now_ns = engine_quarantine_ns(max_lease_ms, c->attempt_ms, c->drift_ppm);
 	log_info("max-lease is %u ms now, it was %u", max_lease_ms, c->max_lease_ms);
-	n->cfg.max_lease_ms = max_lease_ms;
+	n->max_lease_ms = n->cfg.max_lease_ms = max_lease_ms;
 	restart_longer(&n->restart, now_ns - was_ns);
 }
 
