@@ -32,6 +32,7 @@ void health_note(struct node *n, const struct clocks *now)
 		.there = (uint8_t)masters_there(n),
 		.has_copy = voting_has_copy(n),
 		.for_masters = n->self.first_boot || n->restart.kind == RESTART_KEPT,
+		.unwritable = n->failure_said_at != 0,
 		.slots = told->status == NODE_REPLICA ? told->slots_in_sync : told->slots_voting,
 		.left_s = left_s(told, now)};
 	atomic_store_explicit(&n->ready, h.has_copy != 0 && !n->draining, memory_order_release);
@@ -96,7 +97,11 @@ bool node_health(struct locker_node *node, struct node_health *ret)
 		return false;
 	struct health h = atomic_load_explicit(&n->health, memory_order_acquire);
 	ret->useful = h.has_copy != 0 || h.status == NODE_NONMEMBER;
-	describe(&h, n->cfg.slots, ret->text, sizeof ret->text);
+	if (h.unwritable)
+		(void)snprintf(ret->text, sizeof ret->text,
+			"cannot write its state file, and soon votes for no new lock: see the log");
+	else
+		describe(&h, n->cfg.slots, ret->text, sizeof ret->text);
 	return h.status != 0;
 }
 

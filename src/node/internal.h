@@ -75,6 +75,7 @@ struct health {
 	uint8_t masters, there;
 	uint8_t has_copy : 1;    /* voting_has_copy() */
 	uint8_t for_masters : 1; /* it waits for the others, and for no lease */
+	uint8_t unwritable : 1;  /* the last write of the state file has failed */
 	uint16_t slots;          /* that vote; of a replica, that are copied */
 	uint16_t left_s;         /* UINT16_MAX: not known */
 };

@@ -55,6 +55,17 @@ class Service(ServiceCase):
             self.assertEqual(cluster[1].terminate(), 0)
             self.assertEqual(self.manager.said("STOPPING"), ["1"])
 
+    def test_a_state_file_that_cannot_be_written_is_told_of(self):
+        with Cluster(1, start=False) as cluster:
+            self.manage(cluster[1])
+            cluster[1].start()
+            self.manager.await_word("READY", "1")
+            os.remove(os.path.join(cluster[1].state_dir, "node-1.state"))
+            with cluster[1].client() as client:
+                client.send("SETNODES", "MAXLEASE", 7200000)
+                self.manager.await_word("STATUS", "cannot write its state file")
+            cluster[1].kill()
+
     def test_a_master_that_has_to_learn_is_not_ready_before_it_votes(self):
         """Dependants of the service, and whoever restarts one node after the other, go by it."""
         with Cluster(3) as cluster:
