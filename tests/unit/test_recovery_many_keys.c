@@ -79,6 +79,52 @@ static void master_is_active_when_its_dead_copies_are_gone(void **state)
 	miss_releases(8000);
 }
 
+/* Master 3 is away while @keys locks end, and as many begin, from key @first on. */
+static void assert_all_repaired(struct fixture *f, unsigned keys, unsigned first)
+{
+	lock_keys(f, 1, keys);
+	fixture_run_ms(f, 1500);
+	cut_from_3(f, 1, true);
+	cut_from_3(f, 2, true);
+	for (unsigned i = 0; i < keys; i++) {
+		assert_true(fixture_is_ok(f, fixture_release(f, 1, key_of(i), "v")));
+		fixture_lock_ok(f, 1, key_of(first + i), "w", 60000);
+		f->n_results = 0;
+	}
+	fixture_run_ms(f, 5000);
+	set_ways(f, 1);
+	cut_from_3(f, 1, false);
+	cut_from_3(f, 2, false);
+	fixture_run_ms(f, 1);
+	for (unsigned ms = 0; ms < 20000 && !fixture_is_active(f, 3); ms++)
+		fixture_run_ms(f, 1);
+	assert_true(fixture_is_active(f, 3));
+	for (unsigned i = 0; i < keys; i++) {
+		fixture_assert_copy(f, 3, key_of(first + i), "w");
+		f->n_results = 0;
+	}
+	fixture_free(f);
+}
+
+/* Danger: their repairs begin when the old copies are verified, and most find no place. The locks
+ * stay on a bare majority, and the next stop loses them. */
+static void master_is_active_when_it_has_the_locks_that_changed_hands(void **state)
+{
+	assert_all_repaired(fixture_new(3, much_room), 8000, 0);
+}
+
+static void little_room(struct engine_config *cfg)
+{
+	much_room(cfg);
+	cfg->max_leases = 4010;
+}
+
+/* Danger: the same, for dead copies have filled its table. */
+static void master_is_active_when_it_has_the_locks_that_found_no_room_at_first(void **state)
+{
+	assert_all_repaired(fixture_new(3, little_room), 4000, 4000);
+}
+
 /* Danger: the promises that all have keep the probes, or those of master 1 alone get them once in
  * T_promise. Their keys are shut when the next master restarts. */
 static void promises_of_a_dead_coordinator_are_all_verified(void **state)
@@ -136,6 +182,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(master_is_active_when_its_dead_copies_are_gone),
+		cmocka_unit_test(master_is_active_when_it_has_the_locks_that_changed_hands),
+		cmocka_unit_test(
+			master_is_active_when_it_has_the_locks_that_found_no_room_at_first),
 		cmocka_unit_test(promises_of_a_dead_coordinator_are_all_verified),
 		cmocka_unit_test(old_promises_hold_up_no_change),
 		cmocka_unit_test(far_masters_learn_many_slots_at_a_time),

@@ -90,6 +90,9 @@ void compare_finish(struct engine *e)
 		e->recovery.compared_ns = 0;
 		return;
 	}
+	/* The room that it has made by ruling out dead copies came too late for some repairs. */
+	if (e->recovery.was_full && e->stats.dissolved != e->recovery.dissolved_before)
+		e->recovery.compare_wanted = true;
 	if (waits_for_keys(e))
 		return;
 	e->recovery.compared_ns = 0;

@@ -261,7 +261,7 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 		return; /* SHADOW and RESYNC say nothing; a holder settles it by holding */
 	p->good |= (uint16_t)(1u << from_index);
 	if (m->verdict == VERDICT_LIVE) /* this entry may have kept a repair from beginning */
-		repair_hinted(e, hash_bytes(lease_key(l)), lease_key(l));
+		repair_later(e, hash_bytes(lease_key(l)), lease_key(l));
 	if (count_bits(p->good) < e->masters.blocking)
 		return;
 	e->stats.dissolved++;

@@ -172,6 +172,8 @@ static void begin_compare(struct engine *e)
 	}
 	e->recovery.compare_wanted = false;
 	e->recovery.comparing = true;
+	e->recovery.was_full = false;
+	e->recovery.dissolved_before = e->stats.dissolved;
 	/* The other masters may have left since it was wanted. */
 	e->recovery.next_compare = e->cfg.n_masters > 1 ? 0 : e->cfg.slots;
 }

@@ -58,8 +58,10 @@ static void again_at(struct engine *e, struct repair *h, uint64_t due_ns)
 static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes key)
 {
 	uint32_t block = all_in_use(e) ? 0 : arena_alloc(&e->table.arena, key.len);
-	if (block == 0)
+	if (block == 0) {
+		recovery_compare_again(e);
 		return NULL;
+	}
 	uint32_t ref = e->repairs.free != 0 ? e->repairs.free : e->repairs.touched + 1;
 	if (map_insert(&e->repairs.map, hash, ref) != 0) {
 		block_dispose(e, block, key.len);
@@ -216,6 +218,7 @@ static void stop_voting(struct engine *e, struct repair *h)
 		return;
 	} else if (ref == 0) {
 		ref = lease_block(e, h->hash, repair_key(e, h));
+		e->recovery.was_full |= ref == 0;
 	} else if ((lease_at(e, ref)->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT) {
 		promise_drop_answers(e, lease_at(e, ref)); /* it is asked about afterwards */
 		lease_flags(e, lease_at(e, ref), LEASE_IN_REPAIR, 0);
@@ -272,10 +275,6 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	struct repair *h = repair_of(e, hash, s->key);
 	if (h != NULL && h->state != REPAIR_WAIT && h->state != REPAIR_ASK)
 		h->again = true; /* it may be of a later lock than this report */
-	if (h == NULL && all_in_use(e)) {
-		recovery_compare_again(e);
-		return;
-	}
 	if (h == NULL)
 		h = repair_new(e, hash, s->key);
 	if (h == NULL)

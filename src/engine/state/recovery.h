@@ -129,6 +129,7 @@ struct recovery {
 	bool forgetting;        /* RETIRED slots are to be emptied */
 	bool compare_wanted;    /* this master may have missed something */
 	bool comparing;
+	bool was_full; /* a repair has found no room in the table since this comparison began */
 	uint64_t mending_until_ns; /* slow clock: so long at most, the next change of the masters
 				    * waits for the comparison after the last one */
 	uint64_t compared_ns;      /* slow clock; not 0: since then all slots are compared */
@@ -137,6 +138,7 @@ struct recovery {
 				      since */
 	uint64_t due_ns;           /* slow clock; UINT64_MAX: nothing to do */
 	uint64_t job_seq;
+	uint64_t dissolved_before; /* stats.dissolved when this comparison began */
 	struct slot_job jobs[SLOT_JOBS];
 	uint8_t *sync_body; /* of the report in this step's effects */
 	struct probe probes[PROBES_MAX];
