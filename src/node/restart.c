@@ -118,6 +118,17 @@ uint64_t restart_latest_ns(const struct restart *r, bool all_heard)
 	return ends && all_heard ? r->free_ns : r->vote_ns;
 }
 
+/* The file's word for an earlier end is passed on only if all masters have confirmed it: they
+ * compare the last incarnation, and that is this one from now on. */
+bool restart_forgotten_ns(
+	const struct restart *r, bool all_heard, uint64_t now_slow_ns, uint64_t *ret_ns)
+{
+	bool held_nothing = r->kind == RESTART_CLEAN && all_heard;
+	uint64_t at_ns = held_nothing ? 0 : restart_latest_ns(r, all_heard);
+	*ret_ns = at_ns > now_slow_ns ? at_ns - now_slow_ns : 0;
+	return r->kind != RESTART_JOINED;
+}
+
 uint64_t restart_due_ns(const struct restart *r)
 {
 	if (r->status == NODE_ACTIVE)

@@ -73,3 +73,7 @@ void restart_longer(struct restart *r, uint64_t more_ns);
 uint64_t restart_due_ns(const struct restart *r);
 /* On the slow clock: when it votes at the latest, whatever the others know. */
 uint64_t restart_latest_ns(const struct restart *r, bool all_heard);
+/* A master stops before it votes: what it has forgotten lasts for *@ret_ns at most. False: nobody
+ * can tell. */
+bool restart_forgotten_ns(
+	const struct restart *r, bool all_heard, uint64_t now_slow_ns, uint64_t *ret_ns);

@@ -353,16 +353,8 @@ uint32_t voting_left_ms(const struct node *n, const struct clocks *now)
 		for (unsigned i = 0; i < n->cfg.threads; i++)
 			if (n->threads[i].synced_epoch != n->self.config.masters_epoch)
 				return 0;
-	} else {
-		/* What it has forgotten ends by then. The file's word for an earlier end is passed
-		 * on only if all masters have confirmed it: they compare the last incarnation, and
-		 * that is this one from now on. */
-		uint64_t at_ns = restart_latest_ns(r, all_masters_heard(n));
-		if (r->kind == RESTART_JOINED)
-			return 0;
-		if (r->kind == RESTART_CLEAN && all_masters_heard(n))
-			at_ns = 0; /* it still holds nothing but what the threads tell */
-		left_ns = at_ns > now->slow ? at_ns - now->slow : 0;
+	} else if (!restart_forgotten_ns(r, all_masters_heard(n), now->slow, &left_ns)) {
+		return 0;
 	}
 	for (unsigned i = 0; i < n->cfg.threads; i++)
 		left_ns = n->threads[i].left_ns > left_ns ? n->threads[i].left_ns : left_ns;

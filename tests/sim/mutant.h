@@ -127,25 +127,26 @@ enum mutant {
 	MUTANT_CLEAN_FLOORLESS,      /* the floor is forgotten */
 	MUTANT_CLEAN_OUTDATED,       /* an old copy of the state file is believed */
 	MUTANT_KEPT_FORGETS,         /* what an orderly stop has kept is dropped, and counts */
-	MUTANT_STOPPED_EARLY,        /* the leases of before an orderly stop are not waited for */
-	MUTANT_HEAL_EXTEND_ONLY,     /* a write tells no master that it lacks the lock */
-	MUTANT_HEAL_NO_WAIT,         /* key RESYNC without T_wait */
-	MUTANT_HEAL_ANSWERS,         /* the key is voted on meanwhile */
-	MUTANT_HEAL_ONE,             /* one witness */
-	MUTANT_HEAL_RELEASED,        /* what was released meanwhile comes back */
-	MUTANT_HEAL_UNCOVERED,       /* above the ceiling */
-	MUTANT_HEAL_NEVER,           /* what a master has missed is never repaired */
-	MUTANT_HEAL_TRUSTS,          /* a lock that one more master has is not verified */
-	MUTANT_HEAL_SHORT,           /* an extension that was missed stays missed */
-	MUTANT_HEAL_HASTY,           /* a master is active while it repairs a later lock */
-	MUTANT_HEAL_UNHEARD,         /* ... or before answers and CONFIRMs can have come */
-	MUTANT_HEAL_SLOW,            /* a comparison verifies after T_promise */
-	MUTANT_HEAL_LONG,            /* a repaired lock lasts as long as the doubt before it */
-	MUTANT_HEAL_UNASKED,         /* one report of a comparison stops the vote on a key */
-	MUTANT_STOPPED_FORGETS,      /* what was released just before an orderly stop comes back */
-	MUTANT_LINGER_NEVER,   /* a master stops before the others have repaired a young lock */
-	MUTANT_LINGER_VOTES,   /* ... or votes for more locks until it stops */
-	MUTANT_LINGER_HOLDING, /* ... or stops while its RELEASE is under way */
+	MUTANT_STOPPED_TWICE,    /* a master that stops before it votes notes only what it holds */
+	MUTANT_STOPPED_EARLY,    /* the leases of before an orderly stop are not waited for */
+	MUTANT_HEAL_EXTEND_ONLY, /* a write tells no master that it lacks the lock */
+	MUTANT_HEAL_NO_WAIT,     /* key RESYNC without T_wait */
+	MUTANT_HEAL_ANSWERS,     /* the key is voted on meanwhile */
+	MUTANT_HEAL_ONE,         /* one witness */
+	MUTANT_HEAL_RELEASED,    /* what was released meanwhile comes back */
+	MUTANT_HEAL_UNCOVERED,   /* above the ceiling */
+	MUTANT_HEAL_NEVER,       /* what a master has missed is never repaired */
+	MUTANT_HEAL_TRUSTS,      /* a lock that one more master has is not verified */
+	MUTANT_HEAL_SHORT,       /* an extension that was missed stays missed */
+	MUTANT_HEAL_HASTY,       /* a master is active while it repairs a later lock */
+	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
+	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
+	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */
+	MUTANT_HEAL_UNASKED,     /* one report of a comparison stops the vote on a key */
+	MUTANT_STOPPED_FORGETS,  /* what was released just before an orderly stop comes back */
+	MUTANT_LINGER_NEVER,     /* a master stops before the others have repaired a young lock */
+	MUTANT_LINGER_VOTES,     /* ... or votes for more locks until it stops */
+	MUTANT_LINGER_HOLDING,   /* ... or stops while its RELEASE is under way */
 	/* membership, 2.10 */
 	MUTANT_QUORUM_FIXED,     /* as many votes as the first configuration needed */
 	MUTANT_EPOCH_IGNORED,    /* votes of several configurations count together */
