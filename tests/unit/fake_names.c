@@ -25,6 +25,7 @@ void names_answer(void)
 	(void)sem_post(&answers);
 }
 
+/* NOLINTNEXTLINE(readability-inconsistent-*): the names of libc are reserved */
 int getaddrinfo(const char *restrict host, const char *restrict port,
 	const struct addrinfo *restrict hints, struct addrinfo **restrict ret)
 {
@@ -63,6 +64,7 @@ int getaddrinfo(const char *restrict host, const char *restrict port,
 	return 0;
 }
 
+/* NOLINTNEXTLINE(readability-inconsistent-*) */
 void freeaddrinfo(struct addrinfo *found)
 {
 	free(found);

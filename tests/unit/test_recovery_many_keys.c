@@ -173,7 +173,7 @@ static void far_masters_learn_many_slots_at_a_time(void **state)
 	struct fixture *f = fixture_new_masters(3, 3, NULL);
 	set_ways(f, 20);
 	remove_3(f);
-	fixture_run_ms(f, 16 * 40);
+	fixture_run_ms(f, 640); /* 16 round trips */
 	assert_int_equal(fixture_stats(f, 1).slots_voting, 64);
 	fixture_free(f);
 }
