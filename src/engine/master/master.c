@@ -286,6 +286,10 @@ static bool on_prepare(
 		reply->n = releases_token(&e->table.releases, m->op_id);
 	if (ref == 0) {
 		reply->verdict = VERDICT_ABSENT;
+		/* Half of an even number may have released it, and the other half is no majority.
+		 */
+		if (e->masters.blocking < e->masters.majority)
+			repair_hinted(e, hash, m->key);
 		if (m->op_id == 0)
 			return true;
 		/* This may be called released (release.c): no late vote brings it back. */
