@@ -178,6 +178,30 @@ static void far_masters_learn_many_slots_at_a_time(void **state)
 	fixture_free(f);
 }
 
+/* Master 2 takes up other slots than master 1, and needs its reports. Danger: master 1 throws away
+ * the slots that it has nearly learnt. */
+static void slot_that_has_come_furthest_keeps_its_place(void **state)
+{
+	enum { KEYS = 20000 };
+	struct fixture *f = fixture_new_masters(3, 3, much_room);
+	lock_keys(f, 1, KEYS);
+	set_ways(f, 10);
+	remove_3(f);
+	fixture_run_ms(f, 30);
+	for (unsigned i = 0; i < 12; i++) { /* the key chooses the slot */
+		fixture_msg(f, 2, 1,
+			(struct msg){.type = MSG_SYNC,
+				.flags = MSG_MERGE,
+				.key = bytes_str(key_of(i)),
+				.req = 1});
+		fixture_run_ms(f, 1);
+	}
+	assert_int_equal(fixture_stats(f, 1).slots_voting, 0);
+	fixture_run_ms(f, 30);
+	assert_in_range(fixture_stats(f, 1).slots_voting, 7, 8);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -188,6 +212,7 @@ int main(void)
 		cmocka_unit_test(promises_of_a_dead_coordinator_are_all_verified),
 		cmocka_unit_test(old_promises_hold_up_no_change),
 		cmocka_unit_test(far_masters_learn_many_slots_at_a_time),
+		cmocka_unit_test(slot_that_has_come_furthest_keeps_its_place),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

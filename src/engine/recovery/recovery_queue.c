@@ -78,23 +78,23 @@ void recovery_report_first(struct engine *e, uint16_t slot)
 }
 
 /* Another master waits for a report, and this one for the reports of others. If each kept to the
- * slots that it has begun, both would wait for ever. The slot that gives way is begun anew later.
- */
+ * slots that it has begun, both would wait for ever. The slot that was begun last gives way, and is
+ * begun anew later. */
 void slot_jobs_make_room(struct engine *e)
 {
-	struct slot_job *oldest = NULL;
+	struct slot_job *youngest = NULL;
 	for (unsigned i = 0; i < SLOT_JOBS; i++) {
 		struct slot_job *j = &e->recovery.jobs[i];
 		bool waits = j->state == JOB_ASKING && j->keeps;
-		if (waits && (oldest == NULL || j->begun_ns < oldest->begun_ns))
-			oldest = j;
+		if (waits && (youngest == NULL || j->begun_ns >= youngest->begun_ns))
+			youngest = j;
 	}
 	e->recovery.report_waited_for = false;
-	if (oldest == NULL || slot_jobs_have_place(e))
+	if (youngest == NULL || slot_jobs_have_place(e))
 		return;
-	oldest->state = JOB_NONE;
+	youngest->state = JOB_NONE;
 	e->recovery.next_learn =
-		oldest->slot < e->recovery.next_learn ? oldest->slot : e->recovery.next_learn;
+		youngest->slot < e->recovery.next_learn ? youngest->slot : e->recovery.next_learn;
 }
 
 void slot_job_begin(struct engine *e, struct slot_job *j, enum job_kind kind, uint16_t slot)
