@@ -79,11 +79,18 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 	snprintf(number, sizeof number, "%" PRId64, ms);
 	struct locker_bytes argv[] = {
 		locker_text("SETNODES"), locker_text("MAXLEASE"), locker_text(number)};
+	struct locker_bytes ping = locker_text("PING");
+	/* To one node, once: after a refusal the library would go on trying for RAISE_MAX_MS. */
 	struct locker_words order = {.at = argv,
 		.n = sizeof argv / sizeof *argv,
 		.repeat = LOCKER_REPEAT_NEVER,
-		.wait_ms = RAISE_MAX_MS};
-	ask(c, &order, &r);
+		.wait_ms = RAISE_MAX_MS,
+		.same_node = true};
+	ask(c, &(struct locker_words){.at = &ping, .n = 1, .repeat = LOCKER_REPEAT_READ}, &r);
+	if (!reply_failed(&r)) {
+		reply_free(&r);
+		ask(c, &order, &r);
+	}
 	if (reply_failed(&r)) {
 		status = reply_report(o, &r);
 	} else if (o->json) {

@@ -92,8 +92,11 @@ class MaxLease(TestCase):
         self.assertRefused(self.raise_to(one, 4000), "max-lease is 5000 ms and can only be raised")
         self.assertRefused(self.raise_to(one, "5m"), "MAXLEASE wants a number of milliseconds")
         three.terminate()
-        # It would not know.
-        self.assertRefused(self.raise_to(one, RAISED), "master 3 is not linked here")
+        # It would not know. The program passes that on, and does not try again behind the operator's back.
+        done = subprocess.run([LOCKER_CLI, "--node", one.address, "nodes", "set", "--max-lease", "15s", "--yes"],
+                              timeout=100, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 3, done.stderr)
+        self.assertIn("master 3 is not linked here", done.stderr)
         three.start(ephemeral=True, new_cluster=False)
         cluster.wait_active()
         self.assertRefused(self.raise_to(one, RAISED), "master 3 cannot follow: it runs an earlier release, "
