@@ -24,16 +24,24 @@ int config_fits_state(const struct config *c, const struct state *found, const c
 	return state_check(&said, found, path, why, why_bytes);
 }
 
-int config_check_state(const struct config *c, char *why, size_t why_bytes)
+int config_check_state(const struct config *c, FILE *out, char *why, size_t why_bytes)
 {
 	char path[CONFIG_STATE_PATH_BYTES];
 	struct state found;
 	if (c->ephemeral || !config_has_state_file(c, c->id, path))
 		return 0;
 	int r = state_file_peek(path, &found, why, why_bytes);
-	if (r == STATE_LOADED)
-		return config_fits_state(c, &found, path, why, why_bytes);
-	return r < 0 ? r : 0;
+	if (r != STATE_LOADED)
+		return r < 0 ? r : 0;
+	r = config_fits_state(c, &found, path, why, why_bytes);
+	const struct membership *m = &found.reg.committed;
+	if (r == 0 && m->epoch != 0 && m->max_lease_ms != c->max_lease_ms)
+		(void)fprintf(out,
+			"# the state file has max-lease %u, which wins: write that into the "
+			"options, "
+			"for a start without the file\n",
+			m->max_lease_ms);
+	return r;
 }
 
 void config_warn_of_state_files(const struct config *c, bool begins_alone)

@@ -170,7 +170,7 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 	/* It may have been raised since this start was written down. */
 	if (found.reg.committed.epoch > 1 && n->cfg.said_max_lease &&
 		n->cfg.max_lease_ms != found.reg.committed.max_lease_ms) {
-		log_info("--max-lease %u ignored: %s has a later configuration with %u",
+		log_warn("--max-lease %u ignored: %s has a later configuration with %u",
 			n->cfg.max_lease_ms, n->file.path, found.reg.committed.max_lease_ms);
 		n->cfg.said_max_lease = false;
 	}

@@ -76,7 +76,7 @@ int main(int argc, char **argv)
 		config_check_tls(&cfg, why, sizeof why) != 0 ||
 		config_check_peers(&cfg, why, sizeof why) != 0)
 		return complain(EXIT_USAGE, why);
-	if (cfg.check && config_check_state(&cfg, why, sizeof why) != 0)
+	if (cfg.check && config_check_state(&cfg, stdout, why, sizeof why) != 0)
 		return complain(EXIT_USAGE, why);
 	if (cfg.check) {
 		config_print(&cfg, stdout);

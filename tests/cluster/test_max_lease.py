@@ -109,6 +109,11 @@ class MaxLease(TestCase):
         cluster.wait_active()
         self.assertEqual(self.raise_to(two, RAISED), b"OK")
         self.assertEqual(self.raise_to(two, RAISED), b"OK")
+        # Options that are behind would make a node without its state file wait too short.
+        for ms, told in ((OPTIONS["max_lease"], True), (None, True), (RAISED, False)):
+            said = subprocess.run([*two.command(max_lease=ms), "--check-config"], timeout=60, capture_output=True,
+                                  text=True, check=True).stdout
+            self.assertEqual(f"# the state file has max-lease {RAISED}" in said, told, said)
         cluster.close()
 
     def test_by_the_program(self):
