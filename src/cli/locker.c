@@ -173,13 +173,13 @@ static int split_options(char **ret, int n, char **words)
 	return kept;
 }
 
-/* Take the options of all commands out of words[0..*n), up to a "--". 0, or -1 with a sentence, and
- * *n are the words before the one that is wrong. words[*n] is NULL, before and after. */
+/* Take the options of all commands out of words[0..*n), up to a "--". 0, or -1 with a sentence
+ * about one that is wrong. words[*n] is NULL, before and after. */
 static int take_options(struct options *o, int *n, char **words, char *why, size_t why_bytes)
 {
 	int kept = 0, r = 0;
 
-	for (int i = 0; r == 0 && i < *n; i++) {
+	for (int i = 0; i < *n; i++) {
 		bool node = strcmp(words[i], "--node") == 0;
 		bool timeout = strcmp(words[i], "--timeout") == 0;
 		int login = strcmp(words[i], "--") == 0
@@ -187,7 +187,7 @@ static int take_options(struct options *o, int *n, char **words, char *why, size
 				    : login_option(*n, words, &i, why, why_bytes);
 
 		if (login != 0) {
-			r = login < 0 ? -1 : 0;
+			r = login < 0 ? -1 : r;
 		} else if (strcmp(words[i], "--") == 0) {
 			while (i < *n)
 				words[kept++] = words[i++];

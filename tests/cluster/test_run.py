@@ -213,6 +213,7 @@ class Statuses(Runs, ClusterCase):
                       ["run", k, "true"], ["run", "", "--", "true"],
                       ["run", "k" * 513, "--", "true"], ["run", k, "--ttl", "--", "true"],
                       ["run", k, "--ttl", "soon", "--", "true"],
+                      ["--timeout", "soon", "run", k, "--", "true"],
                       ["run", k, "--ttl", "0", "--", "true"],
                       ["run", k, "--ttl", "99ms", "--", "true"],
                       ["run", k, "--ttl", "25h", "--", "true"],
