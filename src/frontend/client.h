@@ -544,7 +544,7 @@ enum run reply_looked(
 void reply_draining(struct buf *b);
 /* To who would have to wait, or to be given a lock, when client_is_ending(). */
 void reply_ending(const struct shard *s, struct buf *b);
-void reply_no_copy(struct buf *b);
+void reply_no_copy(struct buf *b, bool of_one_key);
 
 /* ---- gather.c ---- */
 enum question {

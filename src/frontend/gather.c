@@ -339,7 +339,7 @@ static void write_reply(struct shard *s, const struct gather *g, bool resp3, str
 		break;
 	case ASK_DBSIZE:
 		if (g->tally.no_copy)
-			reply_no_copy(b);
+			reply_no_copy(b, false);
 		else
 			resp_int(b, (int64_t)g->tally.stats.leases);
 		break;

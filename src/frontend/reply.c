@@ -307,11 +307,13 @@ static void reply_noquorum(struct buf *b, const struct result *r)
 		r->quorum, advice);
 }
 
-void reply_no_copy(struct buf *b)
+void reply_no_copy(struct buf *b, bool of_one_key)
 {
-	resp_error(b, "NOTREADY this node has no copy of the locks (starting, in quarantine, "
-		      "resynchronising, still copying, or neither master nor replica); ask another "
-		      "node, or ask with QUORUM");
+	resp_error(b,
+		"NOTREADY this node has no copy of the locks (starting, in quarantine, "
+		"resynchronising, still copying, or neither master nor replica); ask another "
+		"node%s",
+		of_one_key ? ", or ask with QUORUM" : "");
 }
 
 /* The error of an outcome that is none of the command's good ones. */
@@ -346,7 +348,7 @@ __attribute__((cold)) static void reply_outcome(struct buf *b, const struct resu
 		break;
 	case OUT_NOTREADY:
 		if (r->kind == OP_READ || r->kind == OP_WAITFOR || r->kind == OP_WAITRELEASE)
-			reply_no_copy(b);
+			reply_no_copy(b, true);
 		else
 			resp_error(b,
 				"NOTREADY this node cannot serve this command yet; use another "

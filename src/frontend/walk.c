@@ -139,7 +139,7 @@ void walk_reply(const struct shard *s, const struct ask *ask, const struct tally
 	const struct buf *text, struct buf *b)
 {
 	if (t->no_copy) {
-		reply_no_copy(b);
+		reply_no_copy(b, false);
 		return;
 	}
 	if (text->len + ERROR_MAX_BYTES > s->cfg.output_max_bytes) {

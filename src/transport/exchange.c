@@ -90,7 +90,7 @@ static void shake_hands(struct peering *p, struct conn *c)
 	else if (r == -ECONNRESET)
 		end_handshake(p, c,
 			"it closed the connection: give it the same --cluster-secret file (or "
-			"certificates of the same CA) as this node");
+			"certificates of the same CA) as this node, unless it is just stopping");
 	else if (r != -EAGAIN)
 		end_handshake(p, c, strerror(-r));
 }
