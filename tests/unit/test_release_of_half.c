@@ -7,12 +7,16 @@
 
 #include <cmocka.h>
 
-static enum outcome release(struct fixture *f)
+static enum outcome at_last(struct fixture *f, uint64_t tag)
 {
-	uint64_t tag = fixture_release(f, 1, "k", "v");
-	for (unsigned ms = 0; ms < 3000 && fixture_result(f, tag) == NULL; ms++)
+	for (unsigned ms = 0; ms < 5000 && fixture_result(f, tag) == NULL; ms++)
 		fixture_run_ms(f, 1);
 	return fixture_reply(f, tag)->outcome;
+}
+
+static enum outcome release(struct fixture *f)
+{
+	return at_last(f, fixture_release(f, 1, "k", "v"));
 }
 
 static void repetition_frees_the_key(void **state)
@@ -33,8 +37,34 @@ static void repetition_frees_the_key(void **state)
 	}
 }
 
+static void long_operations(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	cfg->op_timeout_ms = 4000;
+}
+
+/* Danger: the half that has released repairs the key and accepts a write, and the release of the
+ * old value says OK all the same. */
+static void release_that_a_write_has_overtaken_is_not_ok(void **state)
+{
+	for (unsigned n = 2; n <= 4; n += 2) {
+		struct fixture *f = fixture_new_masters(n + 1, n, long_operations);
+		fixture_lock_ok(f, 1, "k", "v", 60000);
+		fixture_run_ms(f, 3000);
+		for (unsigned id = n / 2 + 1; id <= n; id++)
+			f->way_ms[n + 1][id] = 60;
+		uint64_t old = fixture_release(f, n + 1, "k", "v");
+		fixture_run_ms(f, 62);
+		assert_int_equal(at_last(f, fixture_update(f, n, "k", "v", "w")), OUT_OK);
+		assert_int_equal(at_last(f, fixture_release(f, n, "k", "w")), OUT_OK);
+		assert_int_equal(at_last(f, old), OUT_UNKNOWN);
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(repetition_frees_the_key)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(repetition_frees_the_key),
+		cmocka_unit_test(release_that_a_write_has_overtaken_is_not_ok)};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -250,7 +250,8 @@ static bool is_unchanged(const struct engine *e, const struct op *op)
 			    a->op_id == op->base_op && !(op->flags[i] & MSG_HEARSAY);
 		others += !same && !(op->removed & (1u << i));
 	}
-	return others < e->masters.majority;
+	return others <
+	       e->masters.blocking; /* half of an even number can have the rest repair it */
 }
 
 static void absent(struct engine *e, struct op *op)
