@@ -97,6 +97,7 @@ class MaxLease(TestCase):
                               timeout=100, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("master 3 is not linked here", done.stderr)
+        self.assertEqual(one.log().count("NOTREADY master 3 is not linked here"), 1, one.log())
         three.start(ephemeral=True, new_cluster=False)
         cluster.wait_active()
         self.assertRefused(self.raise_to(one, RAISED), "master 3 cannot follow: it runs an earlier release, "
