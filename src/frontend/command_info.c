@@ -242,7 +242,7 @@ struct gauge {
 	int64_t value;
 };
 
-enum { GAUGES_MAX = 80 };
+enum { GAUGES_MAX = 80, TLS_GAUGES_MAX = 8 };
 
 static struct gauge certificate_gauge(
 	const struct shard *s, const char *name, const _Atomic int64_t *until)
@@ -252,8 +252,11 @@ static struct gauge certificate_gauge(
 	return (struct gauge){at != 0 ? name : NULL, left > 0 ? left : 0};
 }
 
-static struct gauge tls_gauge(const char *name, const _Atomic uint64_t *count)
+/* @count is another thread's, or NULL if the node has no such counter. */
+static struct gauge counter_gauge(const char *name, const _Atomic uint64_t *count)
 {
+	if (count == NULL)
+		return (struct gauge){0};
 	return (struct gauge){name, (int64_t)atomic_load_explicit(count, memory_order_relaxed)};
 }
 
@@ -271,11 +274,12 @@ static unsigned tls_gauges(const struct shard *s, struct gauge *ret)
 		certificate_gauge(s, "tls_ca_cert_expires_in_seconds", &c->ca_until),
 		certificate_gauge(s, "tls_peer_cert_expires_in_seconds", &c->peer_cert_until),
 		certificate_gauge(s, "tls_peer_ca_cert_expires_in_seconds", &c->peer_ca_until),
-		tls_gauge("tls_handshakes", &c->done),
-		tls_gauge("tls_handshakes_failed", &c->failed),
-		tls_gauge("tls_handshakes_dropped", &c->dropped),
+		counter_gauge("tls_handshakes", &c->done),
+		counter_gauge("tls_handshakes_failed", &c->failed),
+		counter_gauge("tls_handshakes_dropped", &c->dropped),
 		{"tls_reload_errors", reload_errors},
 	};
+	_Static_assert(sizeof all / sizeof all[0] <= TLS_GAUGES_MAX, "the caller's array");
 	unsigned n = 0;
 	for (unsigned i = 0; i < sizeof all / sizeof all[0]; i++)
 		if (all[i].name != NULL)
@@ -352,8 +356,10 @@ static unsigned node_gauges(
 		{"acl_access_denied_auth", (int64_t)t->denied[DENIED_LOGIN]},
 		{"acl_access_denied_cmd", (int64_t)t->denied[DENIED_COMMAND]},
 		{"acl_access_denied_key", (int64_t)t->denied[DENIED_KEY]},
+		counter_gauge("state_file_errors", s->cfg.state_file_errors),
 	};
-	_Static_assert(sizeof all / sizeof all[0] + 6 <= GAUGES_MAX, "the caller's array");
+	_Static_assert(
+		sizeof all / sizeof all[0] + TLS_GAUGES_MAX <= GAUGES_MAX, "the caller's array");
 	unsigned n = 0;
 	for (unsigned i = 0; i < sizeof all / sizeof all[0]; i++)
 		if (all[i].name != NULL)

@@ -53,6 +53,8 @@ static const struct row stats_rows[] = {
 		"Locks told by others, in slots in which this node does not vote yet."},
 	{"sync_full", "locker_recovery_no_room_total", "",
 		"Slots that could not be taken over for want of room."},
+	{"state_file_errors", "locker_state_file_errors_total", "",
+		"Writes of the state file that have failed."},
 	{"granted", "locker_locks_granted_total", "", "Locks granted to clients of this node."},
 	{"refused", "locker_locks_refused_total", "",
 		"Requests for a lock refused because another has it or wants it."},

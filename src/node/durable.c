@@ -26,6 +26,7 @@ static bool write_state(struct node *n, const struct state *s, uint64_t now_mclk
 		return false;
 	int r = state_file_write(&n->file, s);
 	if (r != 0) {
+		(void)atomic_fetch_add_explicit(&n->state_file_errors, 1, memory_order_relaxed);
 		n->retry_at = now_mclk + RETRY_MS * MS;
 		if (n->failure_said_at == 0 || now_mclk - n->failure_said_at >= REPORT_MS * MS) {
 			n->failure_said_at = now_mclk;

@@ -163,6 +163,7 @@ struct node {
 	uint64_t durable_n;
 	uint64_t retry_at; /* mclk; a write of the file failed */
 	uint64_t failure_said_at;
+	_Atomic uint64_t state_file_errors; /* writes that have failed; the shards read it */
 
 	/* voting.c */
 	enum role role;                             /* in self.config */

@@ -90,6 +90,11 @@ def limit_files(node, size):
     resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (size, hard))
 
 
+def state_file_errors(node: harness.Node) -> int:
+    with node.client() as client:
+        return int(harness.as_map(client.cmd("STATS"))[b"state_file_errors"])
+
+
 class Ceiling(TestCase):
     def test_a_disk_that_fails_stops_no_node(self):
         """Ballots above the durable ceiling are refused, and granted once it is written."""
@@ -102,6 +107,7 @@ class Ceiling(TestCase):
             harness.eventually(lambda: harness.as_map(client.cmd("LOCK", "old", "v", 60000)),
                                "a lock before")
             for node in low:
+                self.assertEqual(state_file_errors(node), 0)
                 limit_files(node, NO_FILE_GROWS_BEYOND)
             # A node whose wall clock is an hour ahead takes the ballots of all with it.
             os.environ["LOCKER_TEST_WALL_OFFSET_MS"] = str(AHEAD_MS)
@@ -119,6 +125,7 @@ class Ceiling(TestCase):
             self.assertGreater(held[b"valid-ms"], 0)
             for node in low:
                 self.assertTrue(node.running())
+                eventually(lambda node=node: state_file_errors(node) > 0, "the failure is counted")
                 limit_files(node, resource.RLIM_INFINITY)
             eventually(lambda: isinstance(client.cmd("LOCK", "new", "v", 1000), (dict, list)),
                        "a lock is granted again")

@@ -95,6 +95,13 @@ groups:
           summary: "the locks of the others do not fit into {{ $labels.instance }}"
           description: "It cannot take part again before it has a greater --max-leases or --max-memory."
 
+      - alert: LockerStateFileUnwritable
+        expr: increase(locker_state_file_errors_total[2m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its state file"
+          description: "Within a minute it votes for no new lock. The log has the cause."
+
       - alert: LockerAccessDenied
         expr: increase(locker_access_denied_total[10m]) > 10
         labels: {severity: warning}

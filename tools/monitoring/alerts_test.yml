@@ -19,6 +19,7 @@ tests:
       - {series: 'locker_clients_limit{job="locker", instance="a"}', values: '100x80'}
       - {series: 'locker_limit_hits_total{job="locker", instance="a", limit="clients"}', values: '0+1x80'}
       - {series: 'locker_recovery_no_room_total{job="locker", instance="a"}', values: '0+1x80'}
+      - {series: 'locker_state_file_errors_total{job="locker", instance="a"}', values: '0+15x80'}
       - {series: 'locker_access_denied_total{job="locker", instance="a", reason="auth"}', values: '0+1x80'}
       - {series: 'locker_tls_certificate_expires_seconds{job="locker", instance="a", certificate="server"}', values: '86400x80'}
       - {series: 'locker_tls_reload_errors_total{job="locker", instance="a"}', values: '0+1x80'}
@@ -36,6 +37,7 @@ tests:
           - {labels: '{alertname="LockerNearLimit"}', value: 1}
           - {labels: '{alertname="LockerLimitReached"}', value: 1}
           - {labels: '{alertname="LockerRecoveryNoRoom"}', value: 1}
+          - {labels: '{alertname="LockerStateFileUnwritable"}', value: 1}
           - {labels: '{alertname="LockerAccessDenied"}', value: 1}
           - {labels: '{alertname="LockerCertificateEnds"}', value: 1}
           - {labels: '{alertname="LockerCertificateRefused"}', value: 1}
@@ -50,6 +52,7 @@ tests:
       - {series: 'locker_commands_total{job="locker", instance="a"}', values: '0+100x80'}
       - {series: 'locker_operations_failed_total{job="locker", instance="a", reason="no_quorum"}', values: '0x80'}
       - {series: 'locker_limit_hits_total{job="locker", instance="a", limit="clients"}', values: '0x80'}
+      - {series: 'locker_state_file_errors_total{job="locker", instance="a"}', values: '0x80'}
       - {series: 'locker_access_denied_total{job="locker", instance="a", reason="auth"}', values: '0x10 1x70'}
       - {series: 'locker_tls_certificate_expires_seconds{job="locker", instance="a", certificate="server"}', values: '7776000x80'}
       - {series: 'locker_tls_reload_errors_total{job="locker", instance="a"}', values: '0x80'}

@@ -82,6 +82,7 @@ struct shard_config {
 	const char *tls_direct_host;
 	uint32_t tls_direct_port;
 	const struct tls_counts *tls_counts;
+	const _Atomic uint64_t *state_file_errors; /* NULL: the node has no state file */
 	const char *peer_addr;
 	const char *redlock_idempotent; /* prefixes of keys, with commas between; * is any; or NULL
 					 */
