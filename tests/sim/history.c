@@ -72,6 +72,13 @@ void history_lost(struct world *w, const struct call *call)
 	rec->end = w->now;
 }
 
+void history_vanished(struct world *w, const struct call *call)
+{
+	struct record *rec = record_of(w, call);
+	if (rec != NULL)
+		rec->client = CLIENTS_MAX;
+}
+
 void history_never(struct world *w, const struct call *call)
 {
 	struct record *rec = record_of(w, call);

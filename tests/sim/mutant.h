@@ -80,6 +80,7 @@ enum mutant {
 	MUTANT_TURN_ANY,            /* 2.9: whoever stands at the home is called, in no order */
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
 	MUTANT_STAND_PUTS_OFF,      /* each repetition makes the queue owner look later */
+	MUTANT_STAND_NEXT,          /* a node's next waiter waits until the queue owner looks */
 	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
 	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
 	MUTANT_TRYLOCK_OF_WAITERS,  /* ... and so does a LOCK without WAIT, with its promises */

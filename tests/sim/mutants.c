@@ -67,6 +67,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_TURN_ANY] = "turn-any",
 	[MUTANT_STAND_ONCE] = "stand-once",
 	[MUTANT_STAND_PUTS_OFF] = "stand-puts-off",
+	[MUTANT_STAND_NEXT] = "stand-next",
 	[MUTANT_TURN_ONCE] = "turn-once",
 	[MUTANT_TRYLOCK_ONCE] = "trylock-once",
 	[MUTANT_TRYLOCK_OF_WAITERS] = "trylock-of-waiters",

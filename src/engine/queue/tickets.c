@@ -333,6 +333,8 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 			ticket_wake_next(e, hash, m->key);
 		return;
 	}
+	/* The waiter before may have given its grant back, and an ABORT wakes nobody. */
+	bool moves_up = t != NULL && t->place != m->n;
 	if (t == NULL)
 		t = ticket_new(e, hash, m->key, from);
 	struct msg reply = {.type = MSG_REPLY,
@@ -356,7 +358,7 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 	look_again(e, t);
 	if (planned_ns != 0 && planned_ns < t->due_ns) /* repetitions must not put off a look */
 		due_at(e, t, planned_ns);
-	if (m->flags & MSG_UNTRIED)
+	if (moves_up || (m->flags & MSG_UNTRIED))
 		ticket_wake_next(e, hash, m->key);
 }
 

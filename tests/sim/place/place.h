@@ -107,6 +107,7 @@ enum deed {
 	/* of a client, one after another */
 	LOCK,
 	LOCK_WAIT,
+	VANISH, /* LOCK_WAIT from a machine that is gone: nobody takes the grant */
 	TAKE,   /* LOCK IDEMPOTENT with the value of before, if the client may have lost the lock */
 	REPEAT, /* LOCK IDEMPOTENT by the holder, as if its answer was lost */
 	RELOCK, /* LOCK with the value that the client has just released */

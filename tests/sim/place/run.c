@@ -97,7 +97,7 @@ static void configure(struct world *w, const struct scenario *s)
 			.op_timeout_ms = 2 * attempt_ms,
 			.max_leases = 16,
 			.max_ops = 16,
-			.max_waiters_per_key = 8,
+			.max_waiters_per_key = 12,
 			.tomb_buckets = 1};
 		memcpy(n->cfg.masters, w->master, w->n);
 		n->memory_bytes = engine_memory_bytes(&n->cfg);

@@ -69,7 +69,7 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call, c
 		c->belief.token = 0;
 	call->ttl_ms = a->ttl;
 	call->has_ttl = true;
-	call->wait = a->what == LOCK_WAIT;
+	call->wait = a->what == LOCK_WAIT || a->what == VANISH;
 	call->wait_ms = call->wait ? WAIT_MS : 0;
 	if (again || a->what == TAKE || a->what == REPEAT) {
 		call->idempotent = true;
@@ -175,7 +175,7 @@ static void take_answer(struct world *w, unsigned i, const struct act *a)
 	if (a->what == EXTEND && a->until != 0 && w->now + a->every * MS < after(a->until) &&
 		client_believes(w, c))
 		return;
-	if (locks && !ok && run.tries[i] <= a->again)
+	if ((locks || a->what == VANISH) && !ok && run.tries[i] <= a->again)
 		return;
 	run.refused |= waits && !ok;
 	act_over(i);
@@ -223,6 +223,8 @@ void script_wake(struct world *w, unsigned client)
 	c->outcome = OUT_UNKNOWN;
 	fill_in(w, c, call, a);
 	call_send(w, call);
+	if (a->what == VANISH)
+		call_vanish(w, call);
 }
 
 /* ---- operators ---- */
