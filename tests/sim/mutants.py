@@ -21,8 +21,7 @@ EVENTS = 20000
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
 # Neither random runs nor placed faults have found these. Appendix A of protocol.md names the unit tests that do.
-UNIT_TESTED = ("sync-promiseless", "learn-revives", "older-confirm", "release-refused", "note-stays", "own-accepted",
-               "shorten-twice")
+UNIT_TESTED = ("sync-promiseless", "learn-revives", "older-confirm", "release-refused", "note-stays")
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
 # This drill runs beside nodes of the first release.

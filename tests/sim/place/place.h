@@ -116,12 +116,14 @@ enum deed {
 	RELEASE,
 	STRAY, /* RELEASE with a value that nobody has locked with */
 	UPDATE,
+	SHORTEN, /* UPDATE that ends the lease after `ttl`, also if that is earlier */
 	READ,
 	WAITFOR,
 	WAITRELEASE,
-	WRITE, /* UPDATE of a value that the client has read */
-	BREAK, /* RELEASE by the token that the client has read, when its holder is gone */
-	EVICT, /* RELEASE by the value that the client has read, whatever its holder does */
+	WRITE,   /* UPDATE of a value that the client has read */
+	INHERIT, /* EXTEND by the value that the client has read, which makes it a holder */
+	BREAK,   /* RELEASE by the token that the client has read, when its holder is gone */
+	EVICT,   /* RELEASE by the value that the client has read, whatever its holder does */
 	/* of an operator, one after another */
 	SETNODES, /* at `node`: the masters, with `joins` and without `leaves`, and `replicas` */
 	RESTART,  /* the node is killed, and starts again after `ttl` */

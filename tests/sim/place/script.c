@@ -42,6 +42,7 @@ static enum op_kind kind_of(enum deed what)
 	switch (what) {
 	case EXTEND:
 	case KEEP:
+	case INHERIT:
 		return OP_EXTEND;
 	case RELEASE:
 	case STRAY:
@@ -49,6 +50,7 @@ static enum op_kind kind_of(enum deed what)
 	case EVICT:
 		return OP_RELEASE;
 	case UPDATE:
+	case SHORTEN:
 	case WRITE:
 		return OP_UPDATE;
 	case READ:
@@ -88,7 +90,8 @@ static void ask_as_holder(
 {
 	call->value = c->value;
 	call->new_value = call->kind == OP_UPDATE ? client_new_value(w, call->value) : 0;
-	call->has_ttl = call->kind == OP_EXTEND;
+	call->exact = a->what == SHORTEN;
+	call->has_ttl = call->kind == OP_EXTEND || call->exact;
 	call->ttl_ms = call->has_ttl ? a->ttl : 0;
 }
 
@@ -109,6 +112,10 @@ static void fill_in(struct world *w, struct client *c, struct call *call, const 
 		ask_for_lock(w, c, call, a);
 	} else if (a->what == WRITE) {
 		write_over(w, c, call);
+	} else if (a->what == INHERIT) {
+		c->key = c->seen_key;
+		c->value = c->seen_value;
+		ask_as_holder(w, c, call, a);
 	} else if (a->what == STRAY) {
 		call->own_value = false;
 		call->value = client_new_value(w, 0);
@@ -144,6 +151,7 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case EXTEND:
 	case RELEASE:
 	case UPDATE:
+	case SHORTEN:
 	case REPEAT:
 		return holds && c->belief.key == a->key;
 	case KEEP:
@@ -157,6 +165,8 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case WRITE:
 	case EVICT:
 		return c->seen_token != 0;
+	case INHERIT: /* not the value that the lock was taken with: that is its holder's */
+		return c->seen_token != 0 && c->seen_value != client_first_value(c->seen_value);
 	default:
 		return true;
 	}
