@@ -585,6 +585,13 @@ enum outcome fixture_lock_at_last(
 	return fixture_outcome(f, tag);
 }
 
+enum outcome fixture_await(struct fixture *f, uint64_t tag)
+{
+	for (unsigned ms = 0; ms < 5000 && fixture_result(f, tag) == NULL; ms++)
+		fixture_run_ms(f, 1);
+	return fixture_reply(f, tag)->outcome;
+}
+
 uint64_t fixture_lock_idempotent(struct fixture *f, unsigned id, const char *key, const char *value,
 	uint32_t ttl_ms, uint64_t wait_ms)
 {

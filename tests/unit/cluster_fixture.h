@@ -161,6 +161,8 @@ uint64_t fixture_lock_wait(struct fixture *f, unsigned id, const char *key, cons
  */
 enum outcome fixture_lock_at_last(
 	struct fixture *f, unsigned id, const char *key, const char *value, uint32_t ttl_ms);
+/* Move time until the operation has ended, by 5 s at most. */
+enum outcome fixture_await(struct fixture *f, uint64_t tag);
 /* LOCK ... IDEMPOTENT; @wait_ms of 0: without WAIT. */
 uint64_t fixture_lock_idempotent(struct fixture *f, unsigned id, const char *key, const char *value,
 	uint32_t ttl_ms, uint64_t wait_ms);

@@ -10,13 +10,6 @@
 
 enum { MASTERS = 5, AWAY = 3 };
 
-static enum outcome at_last(struct fixture *f, uint64_t tag)
-{
-	for (unsigned ms = 0; ms < 3000 && fixture_result(f, tag) == NULL; ms++)
-		fixture_run_ms(f, 1);
-	return fixture_reply(f, tag)->outcome;
-}
-
 static void split(struct fixture *f, bool cut)
 {
 	for (unsigned a = 1; a <= 2; a++)
@@ -49,15 +42,15 @@ static struct fixture *extended_after_two_removals(void)
 	struct engine_members m = fixture_members(f, 1);
 	fixture_lock_ok(f, 1, "a", "v1", 60000);
 	split(f, true);
-	assert_int_equal(at_last(f, fixture_update(f, 1, "a", "v1", "v2")), OUT_UNKNOWN);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "a", "v1", "v2")), OUT_UNKNOWN);
 	fixture_lose(f, AWAY, 0, MSG_ACCEPT);
-	assert_int_equal(at_last(f, fixture_update(f, AWAY, "a", "v1", "v3")), OUT_UNKNOWN);
+	assert_int_equal(fixture_await(f, fixture_update(f, AWAY, "a", "v1", "v3")), OUT_UNKNOWN);
 	fixture_let_go(f);
 	split(f, false);
 	isolate(f, true);
 	remove_master(f, &m, 5);
 	remove_master(f, &m, 4);
-	assert_int_equal(at_last(f, fixture_extend(f, 1, "a", "v2", 60000)), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "a", "v2", 60000)), OUT_OK);
 	isolate(f, false);
 	fixture_until_in_sync(f, &m);
 	fixture_run_ms(f, 3000);
@@ -67,14 +60,14 @@ static struct fixture *extended_after_two_removals(void)
 static void value_that_was_extended_stays(void **state)
 {
 	struct fixture *f = extended_after_two_removals();
-	assert_int_equal(at_last(f, fixture_update(f, 1, "a", "v2", "v4")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "a", "v2", "v4")), OUT_OK);
 	fixture_free(f);
 }
 
 static void other_writer_cannot_release_it(void **state)
 {
 	struct fixture *f = extended_after_two_removals();
-	assert_int_equal(at_last(f, fixture_release(f, AWAY, "a", "v3")), OUT_NOTOWNER);
+	assert_int_equal(fixture_await(f, fixture_release(f, AWAY, "a", "v3")), OUT_NOTOWNER);
 	assert_int_equal(fixture_lock_at_last(f, 2, "a", "other", 10000), OUT_HELD);
 	fixture_free(f);
 }

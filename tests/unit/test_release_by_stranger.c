@@ -9,13 +9,6 @@
 
 enum { TTL_MS = 60000, SETTLE_MS = 5000 };
 
-static enum outcome at_last(struct fixture *f, uint64_t tag)
-{
-	for (unsigned ms = 0; ms < SETTLE_MS && fixture_result(f, tag) == NULL; ms++)
-		fixture_run_ms(f, 1);
-	return fixture_reply(f, tag)->outcome;
-}
-
 /* Node 1 grants with master 2 and dies. Master 2 passes its vote on to master 3. */
 static void vote_is_still_passed_on(void **state)
 {
@@ -28,7 +21,7 @@ static void vote_is_still_passed_on(void **state)
 	fixture_run_ms(f, 5);
 	(void)fixture_release(f, 3, "k", "stranger");
 	fixture_run_ms(f, SETTLE_MS);
-	assert_int_equal(at_last(f, fixture_extend(f, 2, "k", "me", TTL_MS)), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 2, "k", "me", TTL_MS)), OUT_OK);
 	fixture_free(f);
 }
 
@@ -42,11 +35,11 @@ static void late_vote_still_counts(void **state)
 	fixture_run_ms(f, 1);
 	uint64_t tag = fixture_release(f, 3, "k", "stranger");
 	fixture_let_go(f);
-	assert_int_equal(at_last(f, tag), OUT_NOTOWNER);
+	assert_int_equal(fixture_await(f, tag), OUT_NOTOWNER);
 	fixture_run_ms(f, 500);
 	fixture_crash(f, 2);
 	fixture_run_ms(f, SETTLE_MS);
-	assert_int_equal(at_last(f, fixture_extend(f, 1, "k", "me", TTL_MS)), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "me", TTL_MS)), OUT_OK);
 	fixture_free(f);
 }
 

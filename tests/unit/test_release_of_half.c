@@ -7,16 +7,9 @@
 
 #include <cmocka.h>
 
-static enum outcome at_last(struct fixture *f, uint64_t tag)
-{
-	for (unsigned ms = 0; ms < 5000 && fixture_result(f, tag) == NULL; ms++)
-		fixture_run_ms(f, 1);
-	return fixture_reply(f, tag)->outcome;
-}
-
 static enum outcome release(struct fixture *f)
 {
-	return at_last(f, fixture_release(f, 1, "k", "v"));
+	return fixture_await(f, fixture_release(f, 1, "k", "v"));
 }
 
 static void repetition_frees_the_key(void **state)
@@ -55,9 +48,9 @@ static void release_that_a_write_has_overtaken_is_not_ok(void **state)
 			f->way_ms[n + 1][id] = 60;
 		uint64_t old = fixture_release(f, n + 1, "k", "v");
 		fixture_run_ms(f, 62);
-		assert_int_equal(at_last(f, fixture_update(f, n, "k", "v", "w")), OUT_OK);
-		assert_int_equal(at_last(f, fixture_release(f, n, "k", "w")), OUT_OK);
-		assert_int_equal(at_last(f, old), OUT_UNKNOWN);
+		assert_int_equal(fixture_await(f, fixture_update(f, n, "k", "v", "w")), OUT_OK);
+		assert_int_equal(fixture_await(f, fixture_release(f, n, "k", "w")), OUT_OK);
+		assert_int_equal(fixture_await(f, old), OUT_UNKNOWN);
 		fixture_free(f);
 	}
 }
