@@ -108,6 +108,12 @@ const struct scenario scenarios[] = {
 		.without = 1u << CUTOFF | 1u << HEARS_NOT, /* protocol.md 4: a missed change */
 		.acts = ACTS{{0, OPERATOR, SETNODES, 2, .leaves = N(4)},
 			{30, A, LOCK_WAIT, 1, 4000}, {0}}},
+	{"unaware-owner", "a client waits for a lock that the queue owner has refused in a race",
+		.ms = 1800, .far = 1, .faults_from_ms = 140, .faults_ms = 260, .nodes = 4,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000,
+		.without = 1u << CRASH | 1u << GONE | 1u << STOP,
+		.acts = ACTS{{0, A, LOCK, 2, 1800}, {0, C, LOCK, 1, 60},
+			{30, B, LOCK_WAIT, 4, 4000}, {0}}},
 	{"broken-link", "the holder releases at a node that has no link to the queue owner",
 		.ms = 700, .faults_ms = 100, .attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000,
 		.acts = ACTS{{0, A, LOCK, 2, 4000}, {5, B, LOCK_WAIT, 3, 4000},
