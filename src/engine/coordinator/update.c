@@ -201,9 +201,10 @@ static void prepared_update(struct engine *e, struct op *op, const struct answer
 static void prepared(struct engine *e, struct op *op, struct ballot uid)
 {
 	unsigned same;
-	/* A RELEASE that has begun to take one instance away must not go on with the next one. */
-	if (op->goal == GOAL_RELEASE && op->was_live && !ballot_eq(uid, op->uid)) {
-		goal_failed(e, op, OUT_NOTOWNER);
+	/* A RELEASE that was sent for one instance must not go on with the next one, whose holder
+	 * may use the same value. The key was free between the two. */
+	if (op->goal == GOAL_RELEASE && op->may_land && !ballot_eq(uid, op->uid)) {
+		goal_failed(e, op, OUT_NOTFOUND);
 		return;
 	}
 	op->uid = uid;
@@ -240,18 +241,19 @@ static void merge_higher(struct engine *e, const struct op *op)
 /* A RELEASE has taken some copies away and finds the rest gone. Has nobody written over the value
  * meanwhile? A write needs a majority, and none of it is among those whose copy this RELEASE took
  * nor among those that still have the record it was compared with. The others may have accepted one
- * and then seen the lease end (sim seed 925, 5 nodes, 20,000 events). */
+ * and then seen the lease end. So may a master that has repaired the key: that takes T_wait, and
+ * the word of a blocking set. */
 static bool is_unchanged(const struct engine *e, const struct op *op)
 {
+	uint16_t removed = e->now.fast_ns - op->asked_fast_ns < e->attempt_ns ? op->removed : 0;
 	unsigned others = 0;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
 		const struct answer *a = &op->answers[i];
 		bool same = op->verdicts[i] == VERDICT_PROMISE && ballot_eq(a->uid, op->uid) &&
 			    a->op_id == op->base_op && !(op->flags[i] & MSG_HEARSAY);
-		others += !same && !(op->removed & (1u << i));
+		others += !same && !(removed & (1u << i));
 	}
-	return others <
-	       e->masters.blocking; /* half of an even number can have the rest repair it */
+	return others < e->masters.blocking;
 }
 
 static void absent(struct engine *e, struct op *op)

@@ -1,0 +1,73 @@
+/* Masters refuse the guard of a RELEASE, and its coordinator prepares again after a pause
+ * (protocol.md 2.6, Release 3). Danger: it acts on what it knew before the pause. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { MASTERS = 3, RELEASER = 4, STRANGER = 5, NODES = 5, TTL_MS = 60000 };
+
+/* A stranger's PREPARE comes before the RELEASE to the masters from @first on. */
+static uint64_t refused_release(struct fixture *f, unsigned first)
+{
+	for (unsigned id = first; id <= MASTERS; id++)
+		fixture_delay(f, RELEASER, id, MSG_RELEASE);
+	uint64_t release = fixture_release(f, RELEASER, "k", "v");
+	fixture_run_ms(f, 5);
+	(void)fixture_await(f, fixture_release(f, STRANGER, "k", "stranger"));
+	fixture_let_go(f);
+	fixture_pause(f, RELEASER, true);
+	return release;
+}
+
+/* Danger: the release takes the lock of the next holder, who uses the same value. */
+static void next_lock_of_the_same_value_stays(void **state)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", 200);
+	fixture_run_ms(f, 190);
+	uint64_t release = refused_release(f, 1);
+	fixture_run_ms(f, 15);
+	fixture_lock_ok(f, 1, "k", "v", TTL_MS);
+	fixture_pause(f, RELEASER, false);
+	assert_int_equal(fixture_await(f, release), OUT_NOTFOUND);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "third", TTL_MS), OUT_HELD);
+	fixture_free(f);
+}
+
+static void long_operations(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	cfg->op_timeout_ms = 4000;
+}
+
+/* Danger: the master whose copy was removed repairs the key and accepts a write, and the release of
+ * the old value says OK all the same. */
+static void write_at_a_repaired_copy_is_not_overlooked(void **state)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, long_operations);
+	fixture_lock_ok(f, 1, "k", "v", TTL_MS);
+	fixture_run_ms(f, 3000);
+	uint64_t release = refused_release(f, 2);
+	(void)fixture_await(f, fixture_extend(f, STRANGER, "k", "v", TTL_MS));
+	fixture_run_ms(f, 1400);
+	fixture_cut(f, STRANGER, 2, true);
+	fixture_link(f, STRANGER, 2, false);
+	assert_int_equal(fixture_await(f, fixture_update(f, STRANGER, "k", "v", "w")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_release(f, STRANGER, "k", "w")), OUT_OK);
+	f->way_ms[RELEASER][3] = 5;
+	fixture_pause(f, RELEASER, false);
+	assert_int_equal(fixture_await(f, release), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(next_lock_of_the_same_value_stays),
+		cmocka_unit_test(write_at_a_repaired_copy_is_not_overlooked),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
