@@ -128,6 +128,29 @@ static void vote_on_a_repetition_is_aborted(void **state)
 	assert_served(f, waiter);
 }
 
+/* The same, where the network doubles the TRYLOCK. Danger: the coordinator has no note of the
+ * attempt, and confirms it when the masters ask. */
+static void vote_on_a_double_is_aborted(void **state)
+{
+	struct fixture *f = fixture_new_masters(NODES, NODES, fixture_one_slot);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 0, FAR);
+	fixture_run_ms(f, 100);
+	fixture_config_all(f, &after);
+	unsigned first = f->mail_tail;
+	f->hold = f->twice = true;
+	uint64_t lock = fixture_lock(f, 1, "k", "v", TTL_MS);
+	f->hold = f->twice = false;
+	for (unsigned i = first + 1; i < f->mail_tail; i += 2)
+		f->mail[i % MAIL_MAX].delayed = true;
+	fixture_settle(f);
+	f->way_ms[1][2] = f->way_ms[1][3] = 2;
+	fixture_until_in_sync(f, &after);
+	fixture_let_go(f);
+	assert_int_equal(fixture_stats(f, 2).promises + fixture_stats(f, 3).promises, 2);
+	assert_int_equal(fixture_await(f, lock), OUT_OK);
+	fixture_free(f);
+}
+
 /* Danger: the time of a loss passes for a round trip, and the next repetition comes late. */
 static void loss_does_not_slow_the_next_repetition(void **state)
 {
@@ -280,6 +303,7 @@ int main(void)
 		cmocka_unit_test(waiter_does_without_an_owner_that_missed_the_release),
 		cmocka_unit_test(next_waiter_of_a_node_does_without_that_owner_too),
 		cmocka_unit_test(vote_on_a_repetition_is_aborted),
+		cmocka_unit_test(vote_on_a_double_is_aborted),
 		cmocka_unit_test(loss_does_not_slow_the_next_repetition),
 		cmocka_unit_test(slow_release_is_repeated_soon),
 		cmocka_unit_test(turn_is_repeated_as_soon_after_earlier_losses),

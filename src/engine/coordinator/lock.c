@@ -179,17 +179,26 @@ static void abort_attempt(struct engine *e, struct op *op, struct ballot uid, ui
 }
 
 /* Masters that acknowledged or are silent. Only HELD and STALE bind a master: after another refusal
- * it may have voted on a repetition, and that answer does not count. */
-static uint16_t may_hold(const struct engine *e, const struct op *op)
+ * it may have voted on a TRYLOCK that came @twice, and that answer does not count. */
+static uint16_t may_hold(const struct engine *e, const struct op *op, bool twice)
 {
 	uint16_t mask = op->asked;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
 		uint8_t verdict = op->verdicts[i];
 		bool binds = verdict == VERDICT_HELD || verdict == VERDICT_STALE;
-		if (verdict != 0 && verdict != VERDICT_ACK && (binds || !op->repeated))
+		if (verdict != 0 && verdict != VERDICT_ACK && (binds || !twice))
 			mask &= (uint16_t) ~(1u << i);
 	}
 	return mask;
+}
+
+/* The network may double a TRYLOCK. That is too rare for an ABORT: such a voter asks with QUERY. */
+static void withdraw(struct engine *e, struct op *op)
+{
+	uint16_t mask = may_hold(e, op, op->repeated);
+	if (mask == 0 && may_hold(e, op, true) != 0)
+		aborted_remember(e, op->uid.n, op->ttl_ms);
+	abort_attempt(e, op, op->uid, mask);
 }
 
 static void grant(struct engine *e, struct op *op, unsigned votes)
@@ -199,7 +208,7 @@ static void grant(struct engine *e, struct op *op, unsigned votes)
 		/* Nobody is there to hold it. No RELEASE: its client may be asking for this very
 		 * attempt at another node (IDEMPOTENT), and what an EXTEND has adopted an ABORT
 		 * spares. */
-		abort_attempt(e, op, op->uid, may_hold(e, op));
+		withdraw(e, op);
 		op_free(e, op);
 		return;
 	}
@@ -361,7 +370,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 		op->prev = op->uid;
 		aborted_remember(e, op->uid.n, op->ttl_ms);
 	} else {
-		abort_attempt(e, op, op->uid, may_hold(e, op));
+		withdraw(e, op);
 		op->prev = (struct ballot){0};
 	}
 	/* The clock has learnt, or the rivals withdraw and pause: nothing to wait for. */
@@ -397,7 +406,7 @@ static void failed(struct engine *e, struct op *op)
 {
 	attempt_ends(e, op);
 	if (op->orphan) {
-		abort_attempt(e, op, op->uid, may_hold(e, op));
+		withdraw(e, op);
 		op_free(e, op);
 		return;
 	}
@@ -421,7 +430,7 @@ static void failed(struct engine *e, struct op *op)
 	bool settled = f.held_by_one || (f.promised_to_one && op->idempotent) ||
 		       (f.in_the_way && has_time);
 	if (f.limit >= e->masters.blocking || settled || is_last_attempt(e, op)) {
-		abort_attempt(e, op, op->uid, may_hold(e, op));
+		withdraw(e, op);
 		op->prev = (struct ballot){0};
 		if (f.limit >= e->masters.blocking)
 			give_up(e, op, OUT_LIMIT);
