@@ -26,7 +26,7 @@ static struct probe *probe_of(struct engine *e, struct lease *l, uint32_t ref)
 	if (side != NULL && side->probe != 0)
 		return &e->recovery.probes[side->probe - 1];
 	if (side == NULL || e->recovery.probe_free == 0)
-		return NULL; /* the next T_promise comes */
+		return NULL;
 	side->probe = e->recovery.probe_free;
 	struct probe *p = &e->recovery.probes[side->probe - 1];
 	e->recovery.probe_free = p->next_free;
@@ -63,7 +63,8 @@ static void wait_for_probe(struct engine *e, uint32_t ref)
 	wheel_add(&e->table.wheel, ref, due_ns + WHEEL_TICK_NS);
 }
 
-/* False: no probe is free, and the entry comes due again soon. */
+/* False: no probe is free, and the entry comes due again soon. If none is likely to be free by
+ * then, the entry waits for another T_promise. */
 static bool ask_fellows(struct engine *e, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
