@@ -223,10 +223,13 @@ static bool take_from(struct members *m, uint8_t node, struct config_msg *ret)
 
 bool members_take_message(struct members *m, uint8_t *ret_to, struct config_msg *ret)
 {
-	if (members_blocked(m))
+	/* Peers do not use a node whose epoch they have not heard, and a disk may fail for long. */
+	bool only_news = members_blocked(m);
+	if (only_news && m->reg.committed.epoch != m->current.epoch)
 		return false;
 	for (unsigned node = 1; node <= m->last_node; node++) {
-		while (node != m->self && is_awaited(&m->out[node])) {
+		const struct outgoing *o = &m->out[node];
+		while (node != m->self && (only_news ? o->news : is_awaited(o))) {
 			if (!take_from(m, (uint8_t)node, ret))
 				continue;
 			*ret_to = (uint8_t)node;
@@ -388,6 +391,8 @@ bool members_moved(struct members *m, uint64_t now_ns, uint8_t node, const char 
 {
 	CHECK(member_addr_valid(bytes_str(addr)));
 	bool moved = membership_move(&m->reg.committed, node, addr);
+	(void)membership_move(&m->pending.committed, node, addr);
+	(void)membership_move(&m->current, node, addr);
 	m->dirty |= membership_move(&m->reg.accepted, node, addr) || moved;
 	go_on(m, now_ns);
 	return moved;

@@ -5,10 +5,10 @@
  * it out, and so does the simulator's.
  *
  * Order of things: what members_wants_write() gives must be durable (members_written()) before
- * anything else is taken out: messages wait for it by themselves. members_current() is the
- * configuration to act by; the caller tells members_progress() when all its shards do.
- * Owner: one thread. Time: ns of a clock that does not go back; for timeouts only, no safety rests
- * on it. */
+ * anything else is taken out: messages wait for it by themselves, but for news of an epoch that is
+ * durable already. members_current() is the configuration to act by; the caller tells
+ * members_progress() when all its shards do. Owner: one thread. Time: ns of a clock that does not
+ * go back; for timeouts only, no safety rests on it. */
 #pragma once
 
 #include "base/prng.h"
@@ -76,7 +76,7 @@ void members_progress(
 /* It has turned out that the register is not that of the last life of this node. */
 void members_forget(struct members *m, uint64_t now_ns);
 /* A member is reached at @addr now. Addresses are no part of what is decided: each node keeps those
- * that it knows. False: it was known. */
+ * that it knows, and members_current() has them at once. False: it was known. */
 bool members_moved(struct members *m, uint64_t now_ns, uint8_t node, const char *addr);
 /* Before members_link() tells that it is up. */
 void members_follows(struct members *m, uint8_t node, bool follows);
@@ -105,7 +105,7 @@ int members_set(struct members *m, uint64_t now_ns, const struct members_target 
 
 /* ---- what is to be done ---- */
 
-/* True: make *ret durable, then call members_written(). Nothing else comes out before. */
+/* True: make *ret durable, then call members_written(). */
 bool members_wants_write(const struct members *m, struct members_register *ret);
 void members_written(struct members *m, uint64_t now_ns);
 /* The next message to be sent; false: none. */

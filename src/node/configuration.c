@@ -111,13 +111,8 @@ static void log_stuck(const struct membership *m, const struct members_register 
 static void adopt(struct node *n, const struct members_register *reg, const struct clocks *now)
 {
 	const struct membership *m = members_current(n->members);
-	if (m->epoch == n->self.config.epoch) {
-		/* Perhaps somebody has moved. */
-		n->self.config = *m;
-		control_tell_all(n, MAIL_ADDRESSES, m, sizeof *m);
-		peering_retarget(n->peering);
+	if (m->epoch == n->self.config.epoch)
 		return;
-	}
 	struct membership was = n->self.config;
 	n->self.config = *m;
 	n->config_at = now->mclk;
@@ -130,6 +125,17 @@ static void adopt(struct node *n, const struct members_register *reg, const stru
 	control_tell_all(n, MAIL_CONFIG, m, sizeof *m);
 	peering_retarget(n->peering);
 	voting_role(n, &was, now);
+}
+
+/* Also while the state file cannot be written. */
+static void adopt_addresses(struct node *n)
+{
+	if (!n->peer_has_moved)
+		return;
+	n->peer_has_moved = false;
+	n->self.config = *members_current(n->members);
+	control_tell_all(n, MAIL_ADDRESSES, &n->self.config, sizeof n->self.config);
+	peering_retarget(n->peering);
 }
 
 /* All shards act by it. */
@@ -400,6 +406,7 @@ void configuration_serve(struct node *n, const struct clocks *now)
 		members_written(n->members, now->mclk);
 		adopt(n, &reg, now);
 	}
+	adopt_addresses(n);
 	send_messages(n);
 	tell_settled(n);
 	tell_change(n);

@@ -86,8 +86,10 @@ static void moved(void *arg, uint8_t node, const char *addr)
 {
 	struct node *n = arg;
 	struct clocks now = clocks(n);
-	if (members_moved(n->members, now.mclk, node, addr))
-		log_info("node %u has moved to %s", node, addr);
+	if (!members_moved(n->members, now.mclk, node, addr))
+		return;
+	n->peer_has_moved = true;
+	log_info("node %u has moved to %s", node, addr);
 }
 
 struct peering_hooks control_hooks(struct node *n)

@@ -182,6 +182,7 @@ struct node {
 	uint64_t config_at;          /* mclk; when self.config came into force here */
 	uint64_t moved[THREADS_MAX]; /* epoch that a shard acts by */
 	uint64_t moved_told, synced_told;
+	bool peer_has_moved;   /* self.config does not have its new address yet */
 	uint64_t in_sync_said; /* masters_epoch of the line in the log */
 	uint64_t settled_told; /* masters_epoch that the shards were told of */
 	struct mail_change change_told;

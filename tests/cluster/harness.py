@@ -347,6 +347,17 @@ class Node:
     def send_signal(self, number):
         self.process.send_signal(number)
 
+    def break_disk(self) -> None:
+        """No file of the node is written beyond its first 64 bytes."""
+        self._limit_files(64)
+
+    def mend_disk(self) -> None:
+        self._limit_files(resource.RLIM_INFINITY)
+
+    def _limit_files(self, size: int) -> None:
+        _, hard = resource.prlimit(self.process.pid, resource.RLIMIT_FSIZE)
+        resource.prlimit(self.process.pid, resource.RLIMIT_FSIZE, (size, hard))
+
     def pause(self):
         """Returns when every thread stands: right after the signal they may still answer."""
         self.send_signal(signal.SIGSTOP)

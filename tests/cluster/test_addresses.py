@@ -61,6 +61,23 @@ class Addresses(TestCase):
         cluster.wait_active(nodes=[cluster[1], cluster[2], four])
         cluster.close()
 
+    def test_beside_a_master_that_cannot_write_them_down(self) -> None:
+        """Danger: that master dials the old addresses, and tells nobody its epoch. The others cannot learn from it."""
+        cluster = self.cluster_of(3)
+        with cluster[3].client() as client:
+            held = as_map(client.cmd("LOCK", "held", "me", 500000))[b"token"]
+        cluster[3].break_disk()
+        for node in cluster[2], cluster[1]:
+            self.assertEqual(node.terminate(), 0)
+            node.peer_address = free_address()
+            node.options["masters"] = cluster.masters(node)
+            node.start()
+            cluster.wait_active()
+            with node.client() as client:
+                self.assertEqual(client.cmd("CHECK", "held", held), 1)
+        cluster[3].mend_disk()
+        cluster.close()
+
     def test_all_at_once(self):
         """Also one that had joined, and gets --masters in place of --join."""
         cluster = self.cluster_of(3)

@@ -1,6 +1,5 @@
 """What an operator does to a node, and what its machine does: stop, full disk, a wrong id."""
 import os
-import resource
 import socket
 import subprocess
 import tempfile
@@ -82,14 +81,6 @@ class Identity(TestCase):
 
 
 AHEAD_MS = 3600 * 1000
-NO_FILE_GROWS_BEYOND = 64
-
-
-def limit_files(node, size):
-    _, hard = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE)
-    resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (size, hard))
-
-
 def state_file_errors(node: harness.Node) -> int:
     with node.client() as client:
         return int(harness.as_map(client.cmd("STATS"))[b"state_file_errors"])
@@ -108,7 +99,7 @@ class Ceiling(TestCase):
                                "a lock before")
             for node in low:
                 self.assertEqual(state_file_errors(node), 0)
-                limit_files(node, NO_FILE_GROWS_BEYOND)
+                node.break_disk()
             # A node whose wall clock is an hour ahead takes the ballots of all with it.
             os.environ["LOCKER_TEST_WALL_OFFSET_MS"] = str(AHEAD_MS)
             try:
@@ -126,7 +117,7 @@ class Ceiling(TestCase):
             for node in low:
                 self.assertTrue(node.running())
                 eventually(lambda node=node: state_file_errors(node) > 0, "the failure is counted")
-                limit_files(node, resource.RLIM_INFINITY)
+                node.mend_disk()
             eventually(lambda: isinstance(client.cmd("LOCK", "new", "v", 1000), (dict, list)),
                        "a lock is granted again")
             for node in low:

@@ -170,6 +170,17 @@ static void test_members_news_are_durable_before_they_count(void **state)
 	assert_int_equal(said(1, 2, CONFIG_NEWS).epoch, 9);
 }
 
+/* Danger: a master whose disk fails tells a restarted peer no epoch, and is of no use to it. */
+static void test_members_news_of_a_durable_epoch_wait_for_no_write(void **state)
+{
+	struct config_msg msg = request(CONFIG_PREPARE, 5, 2);
+	world(3, 0, 3);
+	tell(1, 2, &msg);
+	members_link(w.m[1], w.now_ns, 3, true, NULL);
+	assert_int_equal(said(1, 3, CONFIG_NEWS).epoch, 1);
+	assert_silent(1);
+}
+
 static void test_members_a_write_is_frozen_until_it_is_done(void **state)
 {
 	(void)state;
@@ -455,6 +466,7 @@ int main(void)
 		cmocka_unit_test(test_members_what_follows_nothing_is_not_accepted),
 		cmocka_unit_test(test_members_other_epochs_are_answered_with_news),
 		cmocka_unit_test(test_members_news_are_durable_before_they_count),
+		cmocka_unit_test(test_members_news_of_a_durable_epoch_wait_for_no_write),
 		cmocka_unit_test(test_members_a_write_is_frozen_until_it_is_done),
 		cmocka_unit_test(test_members_few_messages_wait_for_a_node),
 		cmocka_unit_test(test_members_forgetful_abstains_once),
