@@ -101,6 +101,7 @@ bool presence_hold(struct shard *s, struct call *call, const struct result *r)
 	CHECK(call->held == NULL);
 	*h = (struct held){.call = call, .result = *r};
 	list_add_tail(&s->clients->held, &h->all);
+	s->clients->held_is_new = true;
 	call->held = h;
 	return true;
 }
@@ -142,6 +143,7 @@ void presence_work(struct shard *s)
 	struct clients *c = s->clients;
 	struct list now;
 	list_init(&now);
+	c->held_is_new = false;
 	if (!list_empty(&c->held)) {
 		list_add_tail(&c->held, &now);
 		list_remove(&c->held);
@@ -158,7 +160,7 @@ uint64_t presence_wait_ns(const struct shard *s)
 {
 	const struct clients *c = s->clients;
 	if (!list_empty(&c->held))
-		return LOOK_MS * MS;
+		return c->held_is_new ? 0 : LOOK_MS * MS;
 	if (c->sweep_left > 0)
 		return 0;
 	if (!has_to_sweep(c))

@@ -213,6 +213,24 @@ static void test_ending_dead_waiter_gets_nothing(void **state)
 	}
 }
 
+/* Danger: the loop sleeps over each grant that is given to the next of many dead waiters. */
+static void test_ending_new_grant_is_looked_at_before_the_loop_sleeps(void **state)
+{
+	struct wire *x = dial(0);
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	say(x, with("LOCK $ v 100 WAIT 100000", key));
+	pass_ms(3000);
+	turns(2);
+	x->silent_ns = UINT64_C(3000) * 1000000;
+	op_on(key)->op.receipt = true;
+	complete(key, granted);
+	assert_true(clients_wait_ns(x->s) == 0);
+	turn();
+	expect(x, "");
+	assert_true(clients_wait_ns(x->s) > 0);
+}
+
 /* Four seconds of silence, and more than two of them under probes. */
 static void test_ending_silent_waiter_has_time_to_be_heard(void **state)
 {
@@ -421,6 +439,7 @@ int main(void)
 		TEST(test_ending_living_waiter_is_answered_at_once),
 		TEST(test_ending_silent_waiter_is_answered_when_heard),
 		TEST(test_ending_dead_waiter_gets_nothing),
+		TEST(test_ending_new_grant_is_looked_at_before_the_loop_sleeps),
 		TEST(test_ending_killed_client_is_answered),
 		TEST(test_ending_killed_twice_is_closed),
 		TEST(test_ending_node_finishes_what_runs),
