@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -42,6 +43,36 @@ static void comparison_ends_while_a_master_cannot_report(void **state)
 	assert_false(fixture_is_active(f, 3));
 	fixture_run_ms(f, 2 * (uint64_t)PROMISE_MS);
 	assert_true(fixture_is_active(f, 3));
+	fixture_free(f);
+}
+
+static void fifth_has_no_ceiling(struct engine_config *cfg)
+{
+	if (cfg->self == 5)
+		cfg->ceiling_n = 1;
+}
+
+/* Master 1 is near to all and votes first, so no other one can report to it yet. Master 5 never
+ * can. Danger: it is the only one that is asked again, and no later comparison begins. */
+static void comparison_asks_all_again_that_could_not_report(void **state)
+{
+	struct fixture *f = fixture_new_masters(5, 4, fifth_has_no_ceiling);
+	for (unsigned i = 0; i < 400; i++) { /* each slot has a floor above that ceiling */
+		char key[16];
+		(void)snprintf(key, sizeof key, "x%u", i);
+		fixture_lock_ok(f, 1, key, "v", 100);
+	}
+	fixture_run_ms(f, 200);
+	for (unsigned a = 1; a <= 5; a++)
+		for (unsigned b = 1; b <= 5; b++)
+			f->way_ms[a][b] = a == 1 || b == 1 ? 1 : 20;
+	struct engine_members before = fixture_members(f, 1), m = fixture_next(&before, 5, 0);
+	fixture_config_all(f, &m);
+	fixture_run_ms(f, 5 * (uint64_t)ATTEMPT_MS);
+	fixture_lock_missed_by(f, 3, 1, "k", "v", LEASE_MS);
+	fixture_missed(f, 1);
+	fixture_run_ms(f, 5 * (uint64_t)ATTEMPT_MS);
+	fixture_assert_copy(f, 1, "k", "v");
 	fixture_free(f);
 }
 
@@ -87,6 +118,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lost_question_is_asked_again),
 		cmocka_unit_test(comparison_ends_while_a_master_cannot_report),
+		cmocka_unit_test(comparison_asks_all_again_that_could_not_report),
 		cmocka_unit_test(report_hides_no_confirm),
 		cmocka_unit_test(comparison_ends_when_the_master_is_left_alone),
 	};

@@ -17,7 +17,7 @@ unsigned compare_needs(const struct engine *e)
 }
 
 /* A comparison asks no more masters at a time than it needs. They take turns over the slots, and
- * one that could not report comes last. */
+ * those that could not report come last, all together: any of them may be the first that can. */
 void compare_ask(struct engine *e, struct slot_job *j)
 {
 	unsigned n = e->cfg.n_masters, wanted = compare_needs(e) - count_bits(j->finished);
@@ -28,7 +28,7 @@ void compare_ask(struct engine *e, struct slot_job *j)
 		if (!(e->masters.links_up & (1u << i)) || (j->finished & (1u << i)) ||
 			p->silent != (k >= n))
 			continue;
-		wanted--;
+		wanted -= !p->silent;
 		if (e->now.slow_ns >= p->due_ns && repairs_have_room(e))
 			slot_job_ask(e, j, i);
 		recovery_look_at(e, p->due_ns > e->now.slow_ns
