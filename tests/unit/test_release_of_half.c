@@ -55,9 +55,48 @@ static void release_that_a_write_has_overtaken_is_not_ok(void **state)
 	}
 }
 
+static uint64_t release_by_name(struct fixture *f, unsigned node)
+{
+	return fixture_op(f, node,
+		(struct op_request){.kind = OP_RELEASE,
+			.key = bytes_str("k"),
+			.value = bytes_str("v"),
+			.idempotent = true});
+}
+
+/* The next holder uses the same value, and takes its lock up again after a release that one master
+ * has noted. Danger: the release of the lock before finishes that one. */
+static void release_finishes_no_other_instance(void **state)
+{
+	enum { MASTERS = 4, OLD = 5, NEXT = 6 };
+	struct fixture *f = fixture_new_masters(NEXT, MASTERS, long_operations);
+	fixture_lock_ok(f, NEXT, "k", "v", 200);
+	fixture_run_ms(f, 190);
+	fixture_delay(f, OLD, 0, MSG_RELEASE);
+	uint64_t old = release_by_name(f, OLD);
+	fixture_run_ms(f, 5);
+	(void)fixture_await(f, fixture_release(f, NEXT, "k", "stranger"));
+	fixture_let_go(f);
+	fixture_pause(f, OLD, true);
+	fixture_run_ms(f, 15);
+	fixture_lock_ok(f, NEXT, "k", "v", 60000);
+	for (unsigned id = 1; id < MASTERS; id++)
+		fixture_lose(f, NEXT, id, MSG_RELEASE);
+	assert_int_equal(fixture_await(f, release_by_name(f, NEXT)), OUT_UNKNOWN);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, fixture_extend(f, NEXT, "k", "v", 60000)), OUT_OK);
+	fixture_cut(f, OLD, 3, true);
+	fixture_link(f, OLD, 3, false);
+	fixture_pause(f, OLD, false);
+	assert_int_equal(fixture_await(f, old), OUT_UNKNOWN);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "third", 60000), OUT_HELD);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(repetition_frees_the_key),
-		cmocka_unit_test(release_that_a_write_has_overtaken_is_not_ok)};
+		cmocka_unit_test(release_that_a_write_has_overtaken_is_not_ok),
+		cmocka_unit_test(release_finishes_no_other_instance)};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

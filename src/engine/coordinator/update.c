@@ -198,13 +198,18 @@ static void prepared_update(struct engine *e, struct op *op, const struct answer
 		mismatch(e, op, a, same);
 }
 
+/* A RELEASE that was sent for one instance must not go on with the next one, whose holder may use
+ * the same value. */
+static bool is_other_instance(const struct op *op, struct ballot uid)
+{
+	return op->may_land && !ballot_eq(uid, op->uid);
+}
+
 static void prepared(struct engine *e, struct op *op, struct ballot uid)
 {
 	unsigned same;
-	/* A RELEASE that was sent for one instance must not go on with the next one, whose holder
-	 * may use the same value. The key was free between the two. */
-	if (op->goal == GOAL_RELEASE && op->may_land && !ballot_eq(uid, op->uid)) {
-		goal_failed(e, op, OUT_NOTFOUND);
+	if (is_other_instance(op, uid)) {
+		goal_failed(e, op, OUT_NOTFOUND); /* the key was free between the two */
 		return;
 	}
 	op->uid = uid;
@@ -283,8 +288,8 @@ static bool finish_release(struct engine *e, struct op *op)
 		left + round_count(e, op, VERDICT_ABSENT) < e->masters.majority ||
 		!round_in_window(e, op))
 		return false;
-	bool begun = op->was_live ? ballot_eq(uid, op->uid) : release_before(e, op) == uid.n;
-	if (!begun)
+	bool begun = op->was_live || release_before(e, op) == uid.n;
+	if (!begun || is_other_instance(op, uid))
 		return false;
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
@@ -354,6 +359,8 @@ void prepare_answered(struct engine *e, struct op *op)
 		/* Only who is counted can be a witness, so the others get a moment. */
 		if (round_outstanding(op) == 0)
 			prepared(e, op, uid);
+		else if (shorten_awaits_promises(e, op))
+			round_wait_for(e, op, UINT64_MAX);
 		else
 			round_wait(e, op);
 	}

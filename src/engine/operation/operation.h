@@ -81,7 +81,9 @@ void round_self(struct engine *e, struct op *op, const struct msg *m, uint64_t d
 /* Send the request of this round to the other masters that have not answered it. */
 void round_repeat(struct engine *e, const struct op *op, struct msg *m);
 void round_answer(struct engine *e, unsigned from_index, const struct msg *m);
-/* A majority has answered. Give the other masters two round trips more. */
+/* A majority has answered. Give the other masters @ns more, but 25 ms at most. */
+void round_wait_for(struct engine *e, struct op *op, uint64_t ns);
+/* The same for two round trips. */
 void round_wait(struct engine *e, struct op *op);
 /* True: fewer than a majority are linked, but the masters changed a moment ago, so the operation
  * tries again later. */

@@ -24,12 +24,17 @@ uint64_t round_again_ns(const struct engine *e)
 	return least_ns > rtts_ns ? least_ns : rtts_ns;
 }
 
-void round_wait(struct engine *e, struct op *op)
+void round_wait_for(struct engine *e, struct op *op, uint64_t ns)
 {
 	/* Short of T_prom together with what follows, or rivals take turns in vain. */
 	uint64_t most_ns = PROMISE_CAP_MS * NS_PER_MS / 2;
-	uint64_t due_ns = e->now.fast_ns + (2 * e->rtt_ns < most_ns ? 2 * e->rtt_ns : most_ns);
+	uint64_t due_ns = e->now.fast_ns + (ns < most_ns ? ns : most_ns);
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
+}
+
+void round_wait(struct engine *e, struct op *op)
+{
+	round_wait_for(e, op, 2 * e->rtt_ns);
 }
 
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
