@@ -81,11 +81,13 @@ enum mutant {
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
 	MUTANT_STAND_PUTS_OFF,      /* each repetition makes the queue owner look later */
 	MUTANT_STAND_NEXT,          /* a node's next waiter waits until the queue owner looks */
+	MUTANT_SHORT_STAYS,         /* a waiter whose lease outlasts no round keeps its place */
 	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
 	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
 	MUTANT_TRYLOCK_OF_WAITERS,  /* ... and so does a LOCK without WAIT, with its promises */
 	MUTANT_TRYLOCK_OF_OTHERS,   /* ... or the coordinator's own master is asked only once */
 	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
+	MUTANT_ABORT_UNNOTED,    /* an attempt passes for granted if no ABORT could be sent */
 	MUTANT_QUERY_LATE,       /* a promise that is in a client's way is asked about no sooner */
 	MUTANT_QUERY_DIRECT,     /* ... or not by another master where a link has failed */
 	MUTANT_OWNER_TRUSTED,    /* a waiter waits for its turn while its master has no lock */

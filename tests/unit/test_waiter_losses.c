@@ -151,6 +151,39 @@ static void vote_on_a_double_is_aborted(void **state)
 	fixture_free(f);
 }
 
+/* The node of a waiter is the first to act by a change, so its ABORT reaches nobody. Danger: it has
+ * no note of the attempt, and confirms it when the masters ask. */
+static void attempt_that_is_given_up_without_links_is_aborted(void **state)
+{
+	for (unsigned granted = 0; granted < 2; granted++) {
+		struct fixture *f = fixture_new_masters(NODES, NODES, fixture_one_slot);
+		struct engine_members before = fixture_members(f, 1),
+				      m = fixture_next(&before, 0, FAR);
+		if (!granted)
+			fixture_delay_reply(f, 0, 1, MSG_TRYLOCK);
+		uint64_t gone = fixture_op(f, 1,
+			(struct op_request){.kind = OP_LOCK,
+				.key = bytes_str("k"),
+				.value = bytes_str("gone"),
+				.ttl_ms = TTL_MS,
+				.has_ttl = true,
+				.wait = true,
+				.wait_ms = WAIT_MS,
+				.receipt = true});
+		if (!granted)
+			fixture_cancel(f, 1, gone);
+		fixture_config(f, 1, &m);
+		if (granted)
+			fixture_cancel(f, 1, gone);
+		fixture_run_ms(f, 1);
+		for (unsigned id = 2; id <= NODES; id++)
+			fixture_config(f, id, &m);
+		fixture_let_go(f);
+		fixture_until_in_sync(f, &m);
+		assert_served(f, fixture_lock_wait(f, 2, "k", "waiter", TTL_MS, WAIT_MS));
+	}
+}
+
 /* Danger: the time of a loss passes for a round trip, and the next repetition comes late. */
 static void loss_does_not_slow_the_next_repetition(void **state)
 {
@@ -304,6 +337,7 @@ int main(void)
 		cmocka_unit_test(next_waiter_of_a_node_does_without_that_owner_too),
 		cmocka_unit_test(vote_on_a_repetition_is_aborted),
 		cmocka_unit_test(vote_on_a_double_is_aborted),
+		cmocka_unit_test(attempt_that_is_given_up_without_links_is_aborted),
 		cmocka_unit_test(loss_does_not_slow_the_next_repetition),
 		cmocka_unit_test(slow_release_is_repeated_soon),
 		cmocka_unit_test(turn_is_repeated_as_soon_after_earlier_losses),

@@ -164,13 +164,13 @@ static void send_confirm(struct engine *e, const struct op *op)
 		lease_at(e, ref)->flags |= LEASE_STICKY;
 }
 
-/* Tell the masters that may have granted @uid that it is not wanted. */
+/* Tell the masters of @mask that @uid is not wanted. Others that have granted it ask with QUERY. */
 static void abort_attempt(struct engine *e, struct op *op, struct ballot uid, uint16_t mask)
 {
+	aborted_remember(e, uid.n, op->ttl_ms);
 	if (mask == 0)
 		return;
 	e->stats.aborts++;
-	aborted_remember(e, uid.n, op->ttl_ms);
 	struct msg m = {.type = MSG_ABORT, .slot = op->slot, .key = op_key(e, op), .uid = uid};
 	send_masters(e, mask, &m);
 	struct msg reply;
@@ -195,10 +195,8 @@ static uint16_t may_hold(const struct engine *e, const struct op *op, bool twice
 /* The network may double a TRYLOCK. That is too rare for an ABORT: such a voter asks with QUERY. */
 static void withdraw(struct engine *e, struct op *op)
 {
-	uint16_t mask = may_hold(e, op, op->repeated);
-	if (mask == 0 && may_hold(e, op, true) != 0)
-		aborted_remember(e, op->uid.n, op->ttl_ms);
-	abort_attempt(e, op, op->uid, mask);
+	if (may_hold(e, op, true) != 0)
+		abort_attempt(e, op, op->uid, may_hold(e, op, op->repeated));
 }
 
 static void grant(struct engine *e, struct op *op, unsigned votes)
@@ -402,6 +400,31 @@ static bool is_last_attempt(const struct engine *e, const struct op *op)
 	return e->now.fast_ns >= op->deadline_ns || (e->stopping && voters < e->masters.majority);
 }
 
+/* The lease of this waiter has ended before its round, and may be too short for any. */
+static bool is_too_short(const struct engine *e, const struct op *op)
+{
+	uint64_t window_ns = lock_window_ns(e, op);
+	return op->in_queue && op->attempts >= 3 && window_ns < e->attempt_ns &&
+	       e->now.fast_ns - op->t0_ns >= window_ns;
+}
+
+/* The head takes the last place, at this node and at the queue owner. */
+static void go_behind(struct engine *e, struct op *op)
+{
+	withdraw(e, op);
+	op->prev = (struct ballot){0};
+	if (op->q_next == 0) {
+		op->place = ballot_next(e);
+		lock_park(e, op, POLL_MS * NS_PER_MS);
+		return;
+	}
+	queue_leave(e, op);
+	op->place = ballot_next(e);
+	op->owner = 0;
+	CHECK(queue_join(e, op, false));
+	wait_in_queue(e, op);
+}
+
 static void failed(struct engine *e, struct op *op)
 {
 	attempt_ends(e, op);
@@ -438,9 +461,11 @@ static void failed(struct engine *e, struct op *op)
 			held(e, op, &f);
 		else
 			give_up(e, op, (enum outcome)op->refusal);
-		return;
+	} else if (is_too_short(e, op)) {
+		go_behind(e, op);
+	} else {
+		try_again(e, op, &f);
 	}
-	try_again(e, op, &f);
 }
 
 /* Not of one instance, so an answer that is missing may say which one is held. */

@@ -137,7 +137,7 @@ enum deed {
 	WALL,     /* the wall clock of the node is set forward by `ttl` seconds */
 };
 
-enum { WAIT_MS = 9000 }; /* of LOCK_WAIT */
+enum { WAIT_MS = 9000 /* of LOCK_WAIT */, VANISH_MS = 1000 };
 
 enum { OPERATOR = CLIENTS_MAX, OPERATOR_2, OPERATOR_3, ACTORS };
 

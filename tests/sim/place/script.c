@@ -72,7 +72,7 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call, c
 	call->ttl_ms = a->ttl;
 	call->has_ttl = true;
 	call->wait = a->what == LOCK_WAIT || a->what == VANISH;
-	call->wait_ms = call->wait ? WAIT_MS : 0;
+	call->wait_ms = a->what == VANISH ? VANISH_MS : call->wait ? WAIT_MS : 0;
 	if (again || a->what == TAKE || a->what == REPEAT) {
 		call->idempotent = true;
 	} else if (a->what == RELOCK) {

@@ -61,6 +61,8 @@ static uint64_t waited_in_vain(const struct world *w, const struct record *r)
 {
 	if (!r->wait || (r->done && r->optional) || r->outcome == OUT_NOTREADY)
 		return 0; /* the client lost its connection, and with it its place */
+	if (r->client == CLIENTS_MAX)
+		return 0; /* its machine is gone */
 	uint64_t end = r->done ? r->end : w->now;
 	uint64_t free_at = waits_held_until(w, r->key, end);
 	free_at = r->begin > free_at ? r->begin : free_at;
