@@ -91,6 +91,7 @@ unit_tests = [
     ['waiter_order', files('test_waiter_order.c'), [fixture, engine_dep]],
     ['compare_repairs', files('test_compare_repairs.c'), [fixture, engine_dep]],
     ['waiter_far', files('test_waiter_far.c'), [fixture, engine_dep]],
+    ['waiter_pace', files('test_waiter_pace.c'), [fixture, engine_dep]],
     ['waiter_losses', files('test_waiter_losses.c'), [fixture, engine_dep]],
     ['release_void_value', files('test_release_void_value.c'), [fixture, engine_dep]],
     ['waiter_leftovers', files('test_waiter_leftovers.c'), [fixture, engine_dep]],

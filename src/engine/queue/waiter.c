@@ -175,6 +175,8 @@ void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left
 	next->state = OPS_LOCK_PARKED;
 	next->saw_end = left->saw_end && left->quorum_seen == 0;
 	if (may_adopt(e, next, left) || (left->quorum_seen == 0 && left->owner == 0)) {
+		next->owner = left->owner; /* it has the ticket of this node to give back */
+		next->owner_lost = left->owner_lost;
 		op_run_later(e, next);
 		return;
 	}

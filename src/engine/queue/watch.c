@@ -34,10 +34,11 @@ void queue_key_ended(struct engine *e, uint64_t hash, struct bytes key)
 		tell_waiters(e, l, OP_WAITRELEASE);
 }
 
+/* A master that does not vote has seen no grant either: the waiter that it woke may be through. */
 void queue_key_missed(struct engine *e, uint64_t hash, struct bytes key)
 {
 	if (e->queues.map.count + e->tickets.used > 0)
-		queue_wake_first(e, hash, key, false);
+		queue_wake_first(e, hash, key, !slot_votes(e, slot_of(e, hash)));
 }
 
 void queue_key_held(struct engine *e, uint64_t hash, struct bytes key)
