@@ -119,6 +119,40 @@ static void queue_owner_that_does_not_vote_keeps_the_pace(void **state)
 	}
 }
 
+/* Danger: each one tries as soon as the other has failed, and the masters always have a promise. */
+static void short_leases_that_take_turns_leave_room(void **state)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, fixture_one_slot);
+	for (unsigned a = 1; a <= NODES; a++)
+		for (unsigned b = 1; b <= NODES; b++)
+			f->way_ms[a][b] = 3;
+	(void)fixture_lock_wait(f, NEAR, "k", "hasty", 5, WAIT_MS);
+	(void)fixture_lock_wait(f, NEAR, "k", "hasty too", 5, WAIT_MS);
+	fixture_run_ms(f, 1500);
+	assert_served_within(f, wait_at(f, FAR, "next", TTL_MS), SERVED_MS);
+}
+
+/* A master that does not vote gets each RELEASE again and again. Danger: each time it gives the
+ * first waiter, whose node hangs, its whole time anew. */
+static void repeated_releases_do_not_renew_a_turn(void **state)
+{
+	for (unsigned restarted = 1; restarted <= MASTERS; restarted++) {
+		unsigned holder_at = restarted % MASTERS + 1;
+		struct fixture *f = held_at(holder_at, 0, 0);
+		fixture_crash(f, restarted);
+		fixture_restart(f, restarted);
+		fixture_run_ms(f, AT_ONCE_MS);
+		(void)fixture_release(f, holder_at, "k", "h");
+		fixture_run_ms(f, AT_ONCE_MS);
+		(void)fixture_await(f, fixture_lock(f, holder_at, "k", "h", TTL_MS));
+		(void)wait_at(f, NEAR, "hangs", TTL_MS);
+		uint64_t next = wait_at(f, FAR, "next", TTL_MS);
+		fixture_pause(f, NEAR, true);
+		(void)fixture_release(f, holder_at, "k", "h");
+		assert_served_within(f, next, SERVED_MS);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -126,6 +160,8 @@ int main(void)
 		cmocka_unit_test(slower_queue_owner_shortens_too),
 		cmocka_unit_test(idempotent_waiters_that_are_gone_give_the_ticket_back),
 		cmocka_unit_test(queue_owner_that_does_not_vote_keeps_the_pace),
+		cmocka_unit_test(short_leases_that_take_turns_leave_room),
+		cmocka_unit_test(repeated_releases_do_not_renew_a_turn),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

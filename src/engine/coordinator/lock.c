@@ -420,7 +420,7 @@ static void go_behind(struct engine *e, struct op *op)
 	}
 	queue_leave(e, op);
 	op->place = ballot_next(e);
-	op->owner = 0;
+	op->owner = op->attempts = 0;
 	CHECK(queue_join(e, op, false));
 	wait_in_queue(e, op);
 }

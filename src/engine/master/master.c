@@ -460,7 +460,7 @@ bool master_handle(struct engine *e, uint64_t hash, const struct msg *m, struct 
 	if (!slot_votes(e, slot_of(e, hash))) {
 		if (m->type == MSG_RELEASE || m->type == MSG_ABORT)
 			lease_note_end(e, hash, m);
-		if (m->type == MSG_RELEASE)
+		if (m->type == MSG_RELEASE && m->b.n != 0) /* its repetitions have no guard */
 			key_end_missed(e, hash, m->key);
 		recovery_first(e, slot_of(e, hash));
 		reply->verdict = VERDICT_RESYNC;
