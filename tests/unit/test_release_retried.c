@@ -63,11 +63,30 @@ static void write_at_a_repaired_copy_is_not_overlooked(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the same, where the first PREPARE is refused and no RELEASE was sent yet. */
+static void lock_that_is_younger_than_the_request_stays(void **state)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", 300);
+	(void)fixture_await(f, fixture_release(f, STRANGER, "k", "stranger"));
+	uint64_t release = fixture_release(f, RELEASER, "k", "v");
+	assert_null(fixture_result(f, release));
+	fixture_pause(f, RELEASER, true);
+	fixture_run_ms(f, 350);
+	fixture_lock_ok(f, 1, "k", "v", TTL_MS);
+	fixture_run_ms(f, 10);
+	fixture_pause(f, RELEASER, false);
+	assert_int_equal(fixture_await(f, release), OUT_NOTFOUND);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "third", TTL_MS), OUT_HELD);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(next_lock_of_the_same_value_stays),
 		cmocka_unit_test(write_at_a_repaired_copy_is_not_overlooked),
+		cmocka_unit_test(lock_that_is_younger_than_the_request_stays),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -142,6 +142,8 @@ void prepare_start(struct engine *e, struct op *op)
 		return;
 	}
 	op->state = OPS_PREPARE;
+	if (op->kind == OP_RELEASE && !op->may_land) /* else it tells when the last RELEASE left */
+		op->t0_slow_ns = e->now.slow_ns;
 	op->t0_ns = e->now.fast_ns;
 	op->b = (struct version){ballot_next(e), e->cfg.cid, 0};
 	struct msg m = {.type = MSG_PREPARE, .b = op->b};
@@ -205,11 +207,24 @@ static bool is_other_instance(const struct op *op, struct ballot uid)
 	return op->may_land && !ballot_eq(uid, op->uid);
 }
 
+/* Nor does a release by value take a lock that began after its request, while it was retried. */
+static bool is_younger(const struct engine *e, const struct op *op, struct ballot uid)
+{
+	if (op->kind != OP_RELEASE || op->has_token || op->may_land)
+		return false;
+	uint64_t age_ns = less_drift(e, op->t0_slow_ns - op->asked_slow_ns);
+	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		if (op->verdicts[i] == VERDICT_PROMISE && ballot_eq(op->answers[i].uid, uid) &&
+			op->answers[i].held_ns >= age_ns)
+			return false;
+	return true;
+}
+
 static void prepared(struct engine *e, struct op *op, struct ballot uid)
 {
 	unsigned same;
-	if (is_other_instance(op, uid)) {
-		goal_failed(e, op, OUT_NOTFOUND); /* the key was free between the two */
+	if (is_other_instance(op, uid) || is_younger(e, op, uid)) {
+		goal_failed(e, op, OUT_NOTFOUND); /* the key was free before that one */
 		return;
 	}
 	op->uid = uid;
