@@ -113,6 +113,21 @@ static void comparison_ends_when_the_master_is_left_alone(void **state)
 	fixture_free(f);
 }
 
+/* Danger: it waits for a master that is linked and does not hear it, while others could report. */
+static void comparison_does_without_a_deaf_master(void **state)
+{
+	for (unsigned deaf = 2; deaf <= 5; deaf++) {
+		struct fixture *f = fixture_new(5, fixture_one_slot);
+		fixture_lock_missed_by(f, deaf == 2 ? 3 : 2, 1, "k", "v", LEASE_MS);
+		f->cut[1][deaf] = true;
+		fixture_missed(f, 1);
+		fixture_run_ms(f, 8 * (uint64_t)ATTEMPT_MS);
+		assert_true(fixture_is_active(f, 1));
+		fixture_assert_copy(f, 1, "k", "v");
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -121,6 +136,7 @@ int main(void)
 		cmocka_unit_test(comparison_asks_all_again_that_could_not_report),
 		cmocka_unit_test(report_hides_no_confirm),
 		cmocka_unit_test(comparison_ends_when_the_master_is_left_alone),
+		cmocka_unit_test(comparison_does_without_a_deaf_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,6 +25,7 @@ void compare_ask(struct engine *e, struct slot_job *j)
 	for (unsigned k = 0; k < 2 * n && wanted > 0 && effects_room(e); k++) {
 		unsigned i = (j->slot + k) % n;
 		struct pull *p = &j->pulls[i];
+		p->silent |= p->req != 0 && e->now.slow_ns >= p->due_ns; /* no answer in time */
 		if (!(e->masters.links_up & (1u << i)) || (j->finished & (1u << i)) ||
 			p->silent != (k >= n))
 			continue;

@@ -46,7 +46,7 @@ struct pull {
 	uint64_t due_ns;   /* slow clock: ask, or ask again */
 	uint64_t cursor;
 	uint16_t key_bytes;
-	bool silent;                /* it said that it cannot report, ... */
+	bool silent;                /* it has not reported when asked, ... */
 	bool forgot;                /* ... and has nothing to report */
 	uint8_t key[KEY_MAX_BYTES]; /* last key reported, when the report was cut at its hash */
 };
