@@ -591,6 +591,32 @@ static void test_copy_is_not_sticky(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the replica lacks all new locks, and says that its copy is fresh. */
+static void test_copy_leaves_a_master_that_is_cut_off(void **state)
+{
+	struct fixture *f = following(one_slot);
+	for (unsigned id = 2; id <= 3; id++) {
+		fixture_cut(f, 1, id, true);
+		fixture_link(f, 1, id, false);
+	}
+	fixture_lock_ok(f, 2, "k", "v", 30000);
+	fixture_run_ms(f, 2000);
+	assert_copy(f, "k", "v");
+	fixture_free(f);
+}
+
+static void test_copy_is_read_while_no_majority_is_there(void **state)
+{
+	struct fixture *f = following(one_slot);
+	fixture_lock_ok(f, 2, "k", "v", 30000);
+	fixture_run_ms(f, 100);
+	fixture_crash(f, 2);
+	fixture_crash(f, 3);
+	fixture_run_ms(f, 5000);
+	assert_copy(f, "k", "v");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -617,6 +643,8 @@ int main(void)
 		cmocka_unit_test(test_copy_scan),
 		cmocka_unit_test(test_copy_of_own_locks),
 		cmocka_unit_test(test_copy_is_not_sticky),
+		cmocka_unit_test(test_copy_leaves_a_master_that_is_cut_off),
+		cmocka_unit_test(test_copy_is_read_while_no_majority_is_there),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -75,7 +75,7 @@ static void answer(struct engine *e, uint32_t ref)
 		.held_ns = e->now.slow_ns - f->asked_ns,
 	};
 	bool batch = f->at_once || e->now.slow_ns - f->sent_ns >= log_interval_ns(e);
-	if (!may_be_copied(e, slot)) {
+	if (!may_be_copied(e, slot) || !majority_was_linked(e)) { /* others grant without it */
 		m.verdict = VERDICT_RESYNC;
 	} else if (f->cursor < log->first || f->cursor > log->next) {
 		m.verdict = VERDICT_GAP;

@@ -84,6 +84,17 @@ bool majority_is_linked(const struct engine *e)
 	return linked >= e->masters.majority;
 }
 
+bool majority_was_linked(const struct engine *e)
+{
+	unsigned linked = 0;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
+		uint8_t node = e->cfg.masters[i];
+		linked += node == e->cfg.self || e->masters.linked[node] ||
+			  e->now.slow_ns - e->masters.unlinked_ns[node] < e->attempt_ns;
+	}
+	return linked >= e->masters.majority;
+}
+
 uint16_t masters_reachable(const struct engine *e, uint16_t slot)
 {
 	uint16_t mask = e->masters.links_up;

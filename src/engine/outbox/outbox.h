@@ -66,6 +66,8 @@ __attribute__((cold)) void detour_pass_on(struct engine *e, uint8_t from, const 
 /* ---- masters.c ---- */
 /* This node counts if it is a master, whether it votes or not. */
 bool majority_is_linked(const struct engine *e);
+/* The same, now or within T_att: links are down for a moment at each change of the members. */
+bool majority_was_linked(const struct engine *e);
 /* Take indices, quorums and links over from e->cfg. */
 void masters_take_over(struct engine *e);
 /* True for T_att after a change: other nodes may not act by it yet. */
