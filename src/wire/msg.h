@@ -121,6 +121,7 @@ enum msg_flag {
 	/* CONFIRM: it comes with the grant. Older nodes say neither this nor MSG_ANSWER. */
 	MSG_FRESH = MSG_WAS_LIVE,
 	MSG_COPY = MSG_PREV_RELEASED, /* SYNC: for a replica: what is no lock is left out */
+	MSG_HAS_CHOICE = MSG_COPY,    /* FOLLOW: the replica has links to a majority */
 	MSG_FORGOT = 1 << 7,          /* RESYNC, to SYNC: it has lost its memory of the slot, and
 				       * will learn from others itself */
 	MSG_LOG_END = 1 << 7,         /* LOG: there is no more for now */

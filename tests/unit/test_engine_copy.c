@@ -605,14 +605,17 @@ static void test_copy_leaves_a_master_that_is_cut_off(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the last master sends the replica away before it has copied the slots of the others. */
 static void test_copy_is_read_while_no_majority_is_there(void **state)
 {
-	struct fixture *f = following(one_slot);
+	struct fixture *f = following(three_and_one);
+	f->way_ms[1][REPLICA] = f->way_ms[REPLICA][1] = 20;
 	fixture_lock_ok(f, 2, "k", "v", 30000);
 	fixture_run_ms(f, 100);
 	fixture_crash(f, 2);
 	fixture_crash(f, 3);
-	fixture_run_ms(f, 5000);
+	fixture_run_ms(f, 10000);
+	assert_true(is_whole(f));
 	assert_copy(f, "k", "v");
 	fixture_free(f);
 }

@@ -75,7 +75,8 @@ static void answer(struct engine *e, uint32_t ref)
 		.held_ns = e->now.slow_ns - f->asked_ns,
 	};
 	bool batch = f->at_once || e->now.slow_ns - f->sent_ns >= log_interval_ns(e);
-	if (!may_be_copied(e, slot) || !majority_was_linked(e)) { /* others grant without it */
+	bool left_out = f->has_choice && !majority_was_linked(e); /* others grant without it */
+	if (!may_be_copied(e, slot) || left_out) {
 		m.verdict = VERDICT_RESYNC;
 	} else if (f->cursor < log->first || f->cursor > log->next) {
 		m.verdict = VERDICT_GAP;
@@ -148,6 +149,7 @@ void log_follow(struct engine *e, uint8_t from, const struct msg *m)
 	e->logs.n_followers += f->node == 0;
 	f->node = from;
 	f->req = m->req;
+	f->has_choice = (m->flags & MSG_HAS_CHOICE) != 0;
 	f->asked_ns = e->now.slow_ns;
 	bool ours = m->op_id == 0 || m->op_id == e->cfg.cid;
 	f->cursor = ours ? m->cursor : 0;

@@ -130,6 +130,7 @@ static void ask(struct engine *e, uint32_t ref)
 		m.key = bytes_of(p->key, p->key_bytes);
 	} else {
 		m.type = MSG_FOLLOW;
+		m.flags = majority_is_linked(e) ? MSG_HAS_CHOICE : 0;
 		m.op_id = c->log;
 		m.cursor = c->cursor;
 		patience_ns += LOG_HOLD_MS * NS_PER_MS;

@@ -30,8 +30,9 @@ struct follower {
 	uint64_t asked_ns, sent_ns;
 	uint64_t req; /* of the question that waits; 0: none */
 	uint64_t cursor;
-	uint8_t node; /* 0: free */
-	bool at_once; /* its next question is answered without waiting for company */
+	uint8_t node;    /* 0: free */
+	bool at_once;    /* its next question is answered without waiting for company */
+	bool has_choice; /* it could follow another master */
 };
 
 struct logs {
