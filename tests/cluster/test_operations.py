@@ -81,6 +81,8 @@ class Identity(TestCase):
 
 
 AHEAD_MS = 3600 * 1000
+
+
 def state_file_errors(node: harness.Node) -> int:
     with node.client() as client:
         return int(harness.as_map(client.cmd("STATS"))[b"state_file_errors"])

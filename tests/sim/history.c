@@ -59,7 +59,7 @@ void history_end(struct world *w, const struct call *call, const struct result *
 	if (call->kind == OP_READ_QUORUM && r->outcome == OUT_OK && r->value.len == 4)
 		rec->value = get_u32(r->value.p);
 	/* The fastest clock that a client may have. */
-	uint64_t rate = (uint64_t)(1000000 + w->swarm.drift_ppm);
+	uint64_t rate = 1000000 + (uint64_t)w->swarm.drift_ppm;
 	rec->until = call->sent + r->valid_ms * MS / rate * 1000000;
 }
 
