@@ -66,16 +66,20 @@ static uint64_t release_by_name(struct fixture *f, unsigned node)
 
 /* The next holder uses the same value, and takes its lock up again after a release that one master
  * has noted. Danger: the release of the lock before finishes that one. */
-static void release_finishes_no_other_instance(void **state)
+static void assert_next_lock_stays(bool sent)
 {
 	enum { MASTERS = 4, OLD = 5, NEXT = 6 };
 	struct fixture *f = fixture_new_masters(NEXT, MASTERS, long_operations);
 	fixture_lock_ok(f, NEXT, "k", "v", 200);
 	fixture_run_ms(f, 190);
 	fixture_delay(f, OLD, 0, MSG_RELEASE);
+	if (!sent) /* its first PREPARE is refused */
+		(void)fixture_await(f, fixture_release(f, NEXT, "k", "stranger"));
 	uint64_t old = release_by_name(f, OLD);
-	fixture_run_ms(f, 5);
-	(void)fixture_await(f, fixture_release(f, NEXT, "k", "stranger"));
+	if (sent) {
+		fixture_run_ms(f, 5);
+		(void)fixture_await(f, fixture_release(f, NEXT, "k", "stranger"));
+	}
 	fixture_let_go(f);
 	fixture_pause(f, OLD, true);
 	fixture_run_ms(f, 15);
@@ -93,10 +97,21 @@ static void release_finishes_no_other_instance(void **state)
 	fixture_free(f);
 }
 
+static void release_finishes_no_other_instance(void **state)
+{
+	assert_next_lock_stays(true);
+}
+
+static void release_finishes_no_younger_lock(void **state)
+{
+	assert_next_lock_stays(false);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(repetition_frees_the_key),
 		cmocka_unit_test(release_that_a_write_has_overtaken_is_not_ok),
-		cmocka_unit_test(release_finishes_no_other_instance)};
+		cmocka_unit_test(release_finishes_no_other_instance),
+		cmocka_unit_test(release_finishes_no_younger_lock)};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

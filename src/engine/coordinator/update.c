@@ -304,7 +304,7 @@ static bool finish_release(struct engine *e, struct op *op)
 		!round_in_window(e, op))
 		return false;
 	bool begun = op->was_live || release_before(e, op) == uid.n;
-	if (!begun || is_other_instance(op, uid))
+	if (!begun || is_other_instance(op, uid) || is_younger(e, op, uid))
 		return false;
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
