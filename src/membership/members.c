@@ -89,7 +89,7 @@ static void adopt(struct members *m, uint64_t now_ns, const struct membership *c
 	m->dirty = true;
 	m->seen_n = 0;
 	m->rival = 0;
-	m->proposed = false;
+	m->proposed = m->half_made = false;
 	for (unsigned node = 1; node <= m->last_node; node++)
 		m->out[node] = (struct outgoing){0};
 	note_addrs(m);
@@ -410,6 +410,11 @@ int members_set(struct members *m, uint64_t now_ns, const struct members_target 
 void members_follows(struct members *m, uint8_t node, bool follows)
 {
 	m->peers[node].follows = follows;
+}
+
+void members_misnames(struct members *m, uint8_t node, bool misnames)
+{
+	m->peers[node].misnames = misnames;
 }
 
 void members_slots(struct members *m, uint8_t node, uint16_t slots_in_sync)

@@ -26,7 +26,8 @@ struct members_config {
 	uint8_t self;
 	/* It has been a voter in this cluster and lost its register (no state file): it may have
 	 * promised what it does not know, so it takes part in no decision that its former self may
-	 * have taken part in. The register remembers that from the first write on. */
+	 * have taken part in. The register remembers that from the first write on. A master ends
+	 * this by an empty change. */
 	bool forgetful;
 	struct members_register reg;
 	uint32_t attempt_ms; /* patience with answers */
@@ -47,10 +48,11 @@ enum { MEMBERS_ERROR_MAX_BYTES = 400, MEMBERS_TEXT_MAX_BYTES = 160 };
 /* What is known of a node. */
 struct members_peer {
 	bool linked;
-	bool follows; /* it takes a configuration with a longer max-lease, and keeps it on disk */
+	bool follows; /* it takes a longer max-lease or an empty change, and keeps that on disk */
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];      /* as it says itself; "": never heard of */
 	uint64_t epoch, moved_epoch, synced_epoch; /* by its last message of this link; 0: none */
 	uint16_t slots_in_sync;                    /* as last told; for the progress text */
+	bool misnames; /* it knows a master by another address than this node does */
 };
 
 struct members; /* members.c; members_bytes() large, no pointers to the outside */
@@ -80,6 +82,7 @@ void members_forget(struct members *m, uint64_t now_ns);
 bool members_moved(struct members *m, uint64_t now_ns, uint8_t node, const char *addr);
 /* Before members_link() tells that it is up. */
 void members_follows(struct members *m, uint8_t node, bool follows);
+void members_misnames(struct members *m, uint8_t node, bool misnames);
 /* For texts only. */
 void members_slots(struct members *m, uint8_t node, uint16_t slots_in_sync);
 void members_tick(struct members *m, uint64_t now_ns);

@@ -22,7 +22,7 @@ static void change_end(struct members *m, const char *error)
 {
 	struct change *c = &m->change;
 	c->phase = CHANGE_IDLE;
-	c->over = true;
+	c->over = !c->unasked;
 	(void)snprintf(c->error, sizeof c->error, "%s", error);
 }
 
@@ -188,6 +188,12 @@ void change_promise(struct members *m, uint64_t now_ns, uint8_t from, const stru
 		return;
 	if (c->value.epoch == 0)
 		c->value = c->wanted;
+	/* That SETNODES may have failed long ago, and its operator may want something else now. */
+	if (c->unasked && !plan_is_empty(&m->reg.committed, &c->value)) {
+		m->half_made = true;
+		change_end(m, "");
+		return;
+	}
 	phase_begin(m, now_ns, CHANGE_ACCEPT);
 }
 
@@ -221,12 +227,17 @@ void change_committed(
 	struct change *c = &m->change;
 	if (c->phase == CHANGE_IDLE)
 		return;
+	if (c->unasked) {
+		change_end(m, "");
+		return;
+	}
+	bool empty = plan_is_empty(&m->reg.committed, config);
 	bool wanted = c->wanted.epoch == config->epoch && membership_same(&c->wanted, config);
 	if (wanted) {
 		c->done++;
 		c->last = c->step;
 	}
-	if (wanted || mine || plan_next(m, config, &c->target).kind == STEP_NONE) {
+	if (wanted || mine || empty || plan_next(m, config, &c->target).kind == STEP_NONE) {
 		wait_begin(m, now_ns);
 		return;
 	}
@@ -241,6 +252,11 @@ void change_committed(
 static bool round_advance(struct members *m, uint64_t now_ns)
 {
 	struct change *c = &m->change;
+	bool rested = c->phase == CHANGE_BACKOFF && now_ns >= c->due_ns;
+	if (c->unasked && (rested || now_ns >= c->patience_ns)) {
+		change_end(m, ""); /* it begins anew, if it still may */
+		return true;
+	}
 	if (now_ns >= c->patience_ns) {
 		change_fail(m, &m->reg.committed,
 			"NOQUORUM too few masters, of before and after the change, answer");
@@ -248,10 +264,23 @@ static bool round_advance(struct members *m, uint64_t now_ns)
 	}
 	if (now_ns < c->due_ns)
 		return false;
-	if (c->phase == CHANGE_BACKOFF)
+	if (rested)
 		c->phase = CHANGE_WAIT; /* patience goes on */
 	else
 		ask(m, now_ns);
+	return true;
+}
+
+/* A master that abstains has the others decide an empty change while they are all there. Else three
+ * masters could not replace the next one that dies. */
+static bool end_abstention(struct members *m, uint64_t now_ns)
+{
+	bool is_master = membership_role(&m->reg.committed, m->self) == ROLE_MASTER;
+	if (!members_abstains(m) || m->forgetful || !is_master || m->half_made || m->change.over ||
+		!plan_allows_empty(m))
+		return false;
+	m->change = (struct change){.unasked = true};
+	round_begin(m, now_ns, (struct step){.kind = STEP_EMPTY});
 	return true;
 }
 
@@ -259,7 +288,7 @@ bool change_advance(struct members *m, uint64_t now_ns)
 {
 	switch (m->change.phase) {
 	case CHANGE_IDLE:
-		return false;
+		return end_abstention(m, now_ns);
 	case CHANGE_WAIT:
 		return wait_advance(m, now_ns);
 	case CHANGE_PREPARE:
@@ -406,7 +435,7 @@ bool members_change(const struct members *m, uint16_t *ret_step, uint16_t *ret_s
 	const struct change *c = &m->change;
 	char step[STEP_TEXT_MAX_BYTES];
 	unsigned steps = c->done;
-	if (c->phase == CHANGE_IDLE)
+	if (c->phase == CHANGE_IDLE || c->unasked)
 		return false;
 	steps += plan_steps(m, &m->reg.committed, &c->target);
 	*ret_steps = (uint16_t)(steps != 0 ? steps : 1);

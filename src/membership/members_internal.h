@@ -26,6 +26,7 @@ enum step_kind {
 	STEP_ADD_REPLICA,
 	STEP_REMOVE_REPLICA,
 	STEP_MAX_LEASE, /* no node changes */
+	STEP_EMPTY,     /* only the epoch does; that ends an abstention */
 };
 
 struct step {
@@ -61,6 +62,7 @@ enum change_phase {
 struct change {
 	enum change_phase phase;
 	struct members_target target;
+	bool unasked; /* no SETNODES: this master makes an empty change */
 	uint16_t done;
 	struct step last;         /* that was made; STEP_NONE: none yet */
 	struct step step;         /* that is being made */
@@ -101,6 +103,7 @@ struct members {
 	uint64_t seen_n; /* highest ballot that was heard of */
 	uint8_t rival;   /* who made the last ballot that is not from here; 0: none */
 	bool proposed;   /* in this life */
+	bool half_made;  /* an empty change has met the accepted proposal of a SETNODES */
 	uint64_t news_ns;
 	uint64_t merged[NODES];           /* the highest synced_epoch that was heard from there */
 	struct members_peer peers[NODES]; /* that of `self` as well */
@@ -185,6 +188,10 @@ struct obstacle plan_obstacle(
 unsigned plan_majority(const struct membership *c);
 /* Does @next differ from @c by one node, as a step makes it? */
 bool plan_follows(const struct membership *c, const struct membership *next);
+/* Does @next follow @c by an empty change? */
+bool plan_is_empty(const struct membership *c, const struct membership *next);
+/* Could the masters decide an empty change now, and would all linked nodes take it? */
+bool plan_allows_empty(const struct members *m);
 
 /* Texts, for people. */
 void plan_step_text(struct step s, char text[STEP_TEXT_MAX_BYTES]);

@@ -117,6 +117,9 @@ static int step_apply(struct membership *c, struct step s, const char *addr)
 		c->epoch++;
 		c->max_lease_ms = s.max_lease_ms;
 		return 0;
+	case STEP_EMPTY:
+		c->epoch++;
+		return 0;
 	case STEP_NONE:
 		break;
 	}
@@ -163,18 +166,29 @@ static struct step step_between(
 	return s;
 }
 
-bool plan_follows(const struct membership *c, const struct membership *next)
+static bool leads_to(
+	const struct membership *c, struct step s, const char *addr, const struct membership *next)
 {
 	struct membership made = *c;
+	return step_apply(&made, s, addr) == 0 && made.epoch == next->epoch &&
+	       made.masters_epoch == next->masters_epoch && made.joined == next->joined &&
+	       made.departed == next->departed && membership_same(&made, next);
+}
+
+bool plan_is_empty(const struct membership *c, const struct membership *next)
+{
+	return leads_to(c, (struct step){.kind = STEP_EMPTY}, "", next);
+}
+
+bool plan_follows(const struct membership *c, const struct membership *next)
+{
 	const struct member *entry = NULL;
 	struct step s = step_between(c, next, &entry);
 	if (s.kind == STEP_NONE && next->max_lease_ms > c->max_lease_ms)
 		s = (struct step){.kind = STEP_MAX_LEASE, .max_lease_ms = next->max_lease_ms};
-	if (s.kind == STEP_NONE || step_apply(&made, s, entry != NULL ? entry->addr : "") != 0)
-		return false;
-	return made.epoch == next->epoch && made.masters_epoch == next->masters_epoch &&
-	       made.joined == next->joined && made.departed == next->departed &&
-	       membership_same(&made, next);
+	if (s.kind == STEP_NONE)
+		return plan_is_empty(c, next);
+	return leads_to(c, s, entry != NULL ? entry->addr : "", next);
 }
 
 /* ---- what is in the way ---- */
@@ -261,6 +275,18 @@ static struct obstacle longer_lease_obstacle(const struct members *m)
 	return (struct obstacle){OBSTACLE_NONE, 0};
 }
 
+/* The first release accepts no empty change, and a node without a state file would forget it. The
+ * first change of a cluster also makes all nodes dial the addresses that its proposer knows. */
+bool plan_allows_empty(const struct members *m)
+{
+	for (unsigned node = 1; node <= m->last_node; node++) {
+		const struct members_peer *p = &m->peers[node];
+		if (p->linked && (!p->follows || (p->misnames && m->reg.committed.epoch == 1)))
+			return false;
+	}
+	return gate(m).kind == OBSTACLE_NONE;
+}
+
 struct obstacle plan_obstacle(
 	const struct members *m, const struct members_target *t, struct step s, struct step last)
 {
@@ -304,6 +330,7 @@ void plan_step_text(struct step s, char text[STEP_TEXT_MAX_BYTES])
 		[STEP_REMOVE_REPLICA] = "remove replica",
 		[STEP_MAX_LEASE] = "raise max-lease to",
 	};
+	CHECK(s.kind != STEP_EMPTY);
 	if (s.kind == STEP_NONE)
 		(void)snprintf(text, STEP_TEXT_MAX_BYTES, "%s", names[s.kind]);
 	else if (s.kind == STEP_MAX_LEASE)

@@ -118,6 +118,9 @@ static void adopt(struct node *n, const struct members_register *reg, const stru
 	n->config_at = now->mclk;
 	configuration_log(m, "is in force");
 	log_roles(&was, m);
+	if (m->epoch == was.epoch + 1 && membership_same(m, &was))
+		log_info("the members are the same: a master that had lost its state file takes "
+			 "part in their changes again");
 	if (membership_role(m, n->self.node) == ROLE_MASTER)
 		log_stuck(m, reg);
 	if (m->max_lease_ms > n->cfg.max_lease_ms)
@@ -203,6 +206,7 @@ static void tell_peer(struct node *n, uint8_t node)
 void configuration_address(struct node *n, uint8_t node, const char *addr, uint8_t misnamed)
 {
 	n->peers[node].misnamed = misnamed;
+	members_misnames(n->members, node, misnamed != 0);
 	(void)snprintf(n->peers[node].addr, sizeof n->peers[node].addr, "%s", addr);
 }
 

@@ -18,7 +18,7 @@ struct identity {
 	 * have missed a start. Whoever has seen a later one tells it that the file is an old copy.
 	 */
 	uint64_t after_inc;
-	bool follows; /* it takes a configuration with a longer max-lease, and keeps it on disk */
+	bool follows; /* it takes a longer max-lease or an empty change, and keeps that on disk */
 	struct membership config; /* that it acts by; epoch 0: none yet, it asks for one (--join) */
 	char peer_addr[MEMBER_ADDR_MAX_BYTES + 1]; /* where others reach it */
 	char cluster[CLUSTER_NAME_MAX_BYTES + 1];

@@ -229,6 +229,21 @@ class PassedOver(TestCase):
             node.start()
 
 
+class Lost(Case):
+    def test_a_dead_master_can_be_removed_after_disks_were_replaced(self):
+        """A master without its file abstains from one change. Two that do would stop all changes."""
+        one, two, three = self.cluster.nodes
+        for node in (three, two):
+            node.kill()
+            os.unlink(state_path(node))
+            node.start(new_cluster=False)
+            self.cluster.wait_active()
+            eventually(lambda node=node: "takes part in their changes again" in node.log(), "an empty change")
+        one.kill()
+        self.assertEqual(self.cluster.set_nodes((2, 3), by=two), b"OK")
+        self.cluster.close()
+
+
 class OldCopies(Case):
     """A file that is put back after the node has run again."""
     OPTIONS = {**QUICK, "max_lease": 6000}  # it votes by itself after that, and a little
@@ -267,12 +282,12 @@ class OldCopies(Case):
         self.assertNotIn("is an old copy", three.log())
         three.kill()
         write(state_path(three), copy)
-        three.start()
-        self.cluster.wait_active()
-        self.assertIn("is an old copy", three.log())
-        self.assertIn("takes no part in the next change", three.log())
         # Of the two that are left one abstains.
         two.kill()
+        three.start()
+        eventually(lambda: "this node votes" in three.log(), "node 3 votes")
+        self.assertIn("is an old copy", three.log())
+        self.assertIn("takes no part in the next change", three.log())
         reply = self.cluster.set_nodes((1, 3), by=one)
         self.assertIsInstance(reply, RespError)
         self.assertEqual(reply.word, "NOQUORUM", reply.text)

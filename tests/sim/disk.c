@@ -167,6 +167,14 @@ static bool copy_is_harmless(const struct world *w, unsigned id)
 	return now->reg.promised.n == 0;
 }
 
+void disk_lose(struct world *w, unsigned id)
+{
+	struct disk *d = &w->node[id].disk;
+	d->slot[0].valid = d->slot[1].valid = false;
+	/* Its floor comes from the wall clock then, and ballots may be ahead of that. */
+	w->tokens_exempt = true;
+}
+
 void disk_before_start(struct world *w, unsigned id)
 {
 	struct node *n = &w->node[id];
@@ -176,9 +184,7 @@ void disk_before_start(struct world *w, unsigned id)
 	const struct record_on_disk *now = disk_load(d);
 	unsigned dice = (unsigned)below(w, 100);
 	if (dice < 20 && !epochs_stuck(w, id)) {
-		/* Its floor comes from the wall clock then, and ballots may be ahead of that. */
-		d->slot[0].valid = d->slot[1].valid = false;
-		w->tokens_exempt = true;
+		disk_lose(w, id);
 	} else if (dice < 40 && d->copy.valid && now != NULL && d->copy.seq < now->seq &&
 		   copy_is_harmless(w, id)) {
 		d->slot[0] = d->copy;

@@ -84,15 +84,17 @@ static void check_quorums(struct world *w)
 	}
 }
 
-/* One step away from the configuration before it. */
-static bool follows(const struct shape *old, const struct shape *new)
+/* One step away from the configuration before it. That is empty only to end an abstention. */
+static bool follows(const struct world *w, const struct shape *old, const struct shape *new)
 {
+	bool may_be_empty = (old->masters & w->abstained) != 0;
 	uint16_t joined = new->masters &(uint16_t)~old->masters;
 	uint16_t departed = old->masters & (uint16_t) ~new->masters;
 	uint16_t replicas = new->replicas ^ old->replicas;
 	if (joined == 0 && departed == 0)
-		return new->masters_epoch == old->masters_epoch &&new->joined ==
-		       old->joined &&new->departed == old->departed &&count_bits(replicas) == 1;
+		return old->masters_epoch == new->masters_epoch && old->joined == new->joined &&
+		       old->departed == new->departed &&
+		       (count_bits(replicas) == 1 || (replicas == 0 && may_be_empty));
 	return count_bits(joined | departed) == 1 && new->masters_epoch == new->epoch &&
 	       (joined == 0 ? new->joined == 0 : joined == 1u << new->joined) &&
 	       (departed == 0 ? new->departed == 0 : departed == 1u << new->departed) &&
@@ -115,7 +117,7 @@ void epochs_see(struct world *w, unsigned id, const struct membership *m)
 		TRACE(w, "epoch %" PRIu64 " (%" PRIu64 "): masters %x replicas %x", s.epoch,
 			s.masters_epoch, s.masters, s.replicas);
 		const struct shape *before = &w->epoch[s.epoch - 1];
-		if (before->epoch != 0 && !follows(before, &s))
+		if (before->epoch != 0 && !follows(w, before, &s))
 			violation(w, RUN_UNSAFE, "step: epoch %" PRIu64 " is not one step away",
 				s.epoch);
 	} else if (!same(known, &s)) {

@@ -168,6 +168,7 @@ enum mutant {
 	MUTANT_GATE_OFF,      /* the next change does not wait for the last one */
 	MUTANT_GATE_HASTY,    /* ... nor for the repairs after it */
 	MUTANT_CONFIG_VOLATILE, /* a promise about the next configuration is not written */
+	MUTANT_ABSTAINS_ON,     /* a master that has lost its file makes no empty change */
 	/* replicas, 2.9 */
 	MUTANT_COPY_GAP_IGNORED, /* every log goes on where another ended */
 	MUTANT_COPY_OLD,         /* answers to older questions count */

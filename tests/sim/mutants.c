@@ -152,6 +152,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_GATE_OFF] = "gate-off",
 	[MUTANT_GATE_HASTY] = "gate-hasty",
 	[MUTANT_CONFIG_VOLATILE] = "config-volatile",
+	[MUTANT_ABSTAINS_ON] = "abstains-on",
 	[MUTANT_COPY_GAP_IGNORED] = "copy-gap-ignored",
 	[MUTANT_COPY_OLD] = "copy-old",
 	[MUTANT_COPY_END_UNTOLD] = "copy-end-untold",

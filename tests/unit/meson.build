@@ -149,6 +149,7 @@ unit_tests = [
     ['state_check', files('test_state_check.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
     ['lease_file', files('test_lease_file.c', '../../src/node/lease_file.c'), [wire_dep, base_dep]],
     ['members', files('test_members.c', 'members_world.c'), [node_dep]],
+    ['members_abstention', files('test_members_abstention.c', 'members_world.c'), [node_dep]],
     ['members_change', files('test_members_change.c', 'members_world.c'), [node_dep]],
     ['members_random', files('test_members_random.c'), [node_dep]],
     ['locker', files('test_locker.c'), [fake_node, liblocker_inside_dep]],

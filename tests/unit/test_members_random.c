@@ -135,7 +135,8 @@ static void judge_first(struct sim *s, const struct membership *c)
 	JUDGE(s, before->epoch == c->epoch - 1);
 	for (unsigned id = 1; id <= s->n; id++)
 		differ += membership_role(c, (uint8_t)id) != membership_role(before, (uint8_t)id);
-	JUDGE(s, differ == 1);
+	bool ends_abstention = membership_role(before, (uint8_t)s->forgot) == ROLE_MASTER;
+	JUDGE(s, differ == 1 || (differ == 0 && ends_abstention));
 	for (unsigned i = 0; i < before->n_masters; i++)
 		merged += s->nodes[before->masters[i].id].merged >= before->masters_epoch;
 	JUDGE(s, merged > before->n_masters / 2U);
@@ -233,6 +234,8 @@ static void node_start(struct sim *s, unsigned id)
 	n->m = calloc(1, members_bytes());
 	assert_non_null(n->m);
 	members_init(n->m, &cfg, s->now_ns);
+	for (unsigned other = 1; other <= s->n; other++)
+		members_follows(n->m, (uint8_t)other, true);
 	n->alive = true;
 	n->lives++;
 	n->writing = false;
@@ -584,6 +587,20 @@ static void last_set(struct sim *s)
 	}
 }
 
+/* Unless the others are too few, or one of them has accepted a step of a SETNODES. */
+static void judge_abstention(struct sim *s)
+{
+	const struct membership *c = newest(s);
+	if (membership_role(c, (uint8_t)s->forgot) != ROLE_MASTER || is_frozen(s))
+		return;
+	for (unsigned i = 0; i < c->n_masters; i++) {
+		const struct membership *accepted = &s->nodes[c->masters[i].id].disk.accepted;
+		if (accepted->epoch != 0 && !membership_same(accepted, c))
+			return;
+	}
+	JUDGE(s, s->nodes[s->forgot].disk.promised.n != BALLOT_MAX);
+}
+
 static void run_seed(struct sim *s, uint64_t seed)
 {
 	sim_begin(s, seed);
@@ -595,6 +612,7 @@ static void run_seed(struct sim *s, uint64_t seed)
 		run_for(s, 100);
 	JUDGE(s, !anybody_waits(s));
 	run_for(s, 3000);
+	judge_abstention(s);
 	last_set(s);
 	sim_end(s);
 }

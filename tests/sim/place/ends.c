@@ -1,6 +1,6 @@
 /* The questions after the script, when nothing goes wrong any more: can who holds a lock still
  * extend it? Is each waiter served soon? Can a free key be locked within a second, with a greater
- * token? */
+ * token? Can every master vote on the next change of the members? */
 #include "place.h"
 
 #include <inttypes.h>
@@ -162,6 +162,24 @@ static void lock_free_key(struct world *w, unsigned k)
 	}
 }
 
+/* ---- the members ---- */
+
+/* No script loses a state file and changes the members, too: so no SETNODES is left half made. */
+static void abstentions_end(struct world *w)
+{
+	uint64_t until = w->now + SEC;
+	for (unsigned id = 1; id <= w->nodes && run.scenario->older == 0; id++) {
+		const struct node *n = &w->node[id];
+		while (!w->over && (n->lost || n->reg.promised.n == BALLOT_MAX)) {
+			if (w->now > until)
+				violation(w, RUN_STUCK,
+					"abstains: master %u has no vote in changes", id);
+			else
+				run_for(w, 10 * MS);
+		}
+	}
+}
+
 void ends_check(struct world *w)
 {
 	mend(w);
@@ -175,4 +193,5 @@ void ends_check(struct world *w)
 		fault_unlink(w, run.scenario->away, 3600 * SEC);
 	for (unsigned k = 0; k < w->keys && !w->over; k++)
 		lock_free_key(w, k);
+	abstentions_end(w);
 }

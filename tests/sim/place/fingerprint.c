@@ -61,9 +61,9 @@ static void print_members(struct print *p, const struct members *m)
 	for (unsigned id = 1; id <= m->last_node; id++) {
 		const struct members_peer *peer = &m->peers[id];
 		const struct outgoing *o = &m->out[id];
-		print_word(p, (uint64_t)o->answer << 4 | (uint64_t)o->request << 3 |
-				      (uint64_t)o->news << 2 | (uint64_t)peer->linked << 1 |
-				      (peer->addr[0] != '\0'));
+		print_word(p, (uint64_t)o->answer << 5 | (uint64_t)peer->follows << 4 |
+				      (uint64_t)o->request << 3 | (uint64_t)o->news << 2 |
+				      (uint64_t)peer->linked << 1 | (peer->addr[0] != '\0'));
 		PRINT_FIELDS(p, peer, epoch, synced_epoch);
 		if (o->answer != 0)
 			print_ballot(p, o->b);
@@ -245,6 +245,7 @@ struct fingerprint fingerprint_take(struct world *w, uint64_t salt)
 		if (w->node[id].up)
 			print_process(&p, w, &w->node[id]);
 	}
+	print_word(&p, w->abstained);
 	for (uint64_t epoch = 1; epoch <= w->top_epoch; epoch++)
 		PRINT_FIELDS(&p, &w->epoch[epoch], epoch, departed);
 	for (unsigned k = 0; k < w->keys; k++)

@@ -127,6 +127,7 @@ enum deed {
 	/* of an operator, one after another */
 	SETNODES, /* at `node`: the masters, with `joins` and without `leaves`, and `replicas` */
 	RESTART,  /* the node is killed, and starts again after `ttl` */
+	WIPE,     /* the same, and its state file is lost */
 	SHUTDOWN, /* the node stops in good order, and starts again; with `ttl`: after that, and not
 		   * before all masters vote */
 	LINGER,   /* as SHUTDOWN with `ttl`, and the node lingers before it stops */

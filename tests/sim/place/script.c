@@ -316,6 +316,10 @@ static void operate(struct world *w, unsigned who)
 	case RESTART:
 		node_crash_for(w, a->node, lasts + 100000);
 		break;
+	case WIPE:
+		node_crash_for(w, a->node, lasts + 100000);
+		disk_lose(w, a->node);
+		break;
 	case SHUTDOWN:
 		if (planned)
 			node_stop_for(w, a->node, lasts);

@@ -42,6 +42,7 @@ const struct release_code release_present = {
 	.name = "present",
 	RELEASE_CALLS,
 	.engine.stats = engine_stats,
+	.members.follows = members_follows,
 	.view = {.entry = entry,
 		.entries = entries,
 		.sealed_n = free_maxn,

@@ -67,6 +67,7 @@ struct members_calls {
 	typeof(members_current) *current;
 	typeof(members_peer) *peer;
 	typeof(members_settled) *settled;
+	typeof(members_follows) *follows; /* NULL in the first release */
 };
 
 struct release_code {

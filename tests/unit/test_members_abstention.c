@@ -1,0 +1,201 @@
+/* A master that has lost its state file ends its abstention by an empty change (protocol.md 2.10).
+ */
+#include "members_world.h"
+
+enum { MASTERS = 3, ALL = 4, LONG_S = 60 };
+
+static void all_follow(void)
+{
+	for (unsigned a = 1; a <= N; a++)
+		for (uint8_t b = 1; w.m[a] != NULL && b <= N; b++)
+			members_follows(w.m[a], b, true);
+}
+
+static void link_to_all(unsigned id)
+{
+	for (unsigned other = 1; other <= N; other++) {
+		if (w.m[other] == NULL)
+			continue;
+		link_nodes(id, other, true);
+		link_nodes(other, id, true);
+	}
+}
+
+/* It is not linked yet. */
+static void lose_file(unsigned id)
+{
+	down(id);
+	w.disk[id] = (struct members_register){.committed = config_of(MASTERS, 0)};
+	boot(id, true);
+	save(id);
+	all_follow();
+}
+
+static uint64_t epoch_at(unsigned id)
+{
+	return members_current(w.m[id])->epoch;
+}
+
+static void assert_idle(unsigned id)
+{
+	char text[MEMBERS_ERROR_MAX_BYTES];
+	uint16_t step, steps;
+	assert_false(members_change(w.m[id], &step, &steps, text));
+	assert_false(members_take_result(w.m[id], text));
+}
+
+static void dead_master_is_replaced_after_a_lost_file(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, ALL);
+	lose_file(1);
+	w.slow[1] = true; /* it need not vote on locks for this */
+	link_to_all(1);
+	settle();
+	assert_int_equal(epoch_at(3), 2);
+	assert_int_equal(members_current(w.m[3])->masters_epoch, 1);
+	assert_idle(1);
+	w.slow[1] = false;
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(3), 2);
+	down(3);
+	begin(2, "\1\2\4", NULL);
+	settle();
+	assert_result(2, "");
+}
+
+static void members_can_change_after_each_master_has_lost_its_file(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, ALL);
+	for (unsigned id = 1; id <= MASTERS; id++) {
+		lose_file(id);
+		link_to_all(id);
+		settle();
+	}
+	begin(2, "\1\2\3\4", NULL);
+	settle();
+	assert_result(2, "");
+}
+
+/* Its former life may have voted for another change. */
+static void own_vote_does_not_count_for_the_empty_change(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, MASTERS);
+	lose_file(1);
+	link_to_all(1);
+	struct config_msg news = {.kind = CONFIG_NEWS,
+		.epoch = 1,
+		.moved_epoch = 1,
+		.synced_epoch = 1,
+		.config = config_of(MASTERS, 0)};
+	tell(1, 2, &news);
+	tell(1, 3, &news);
+	down(3);
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(1), 1);
+	assert_idle(1);
+	boot(3, false);
+	all_follow();
+	link_to_all(3);
+	later(SEC);
+	assert_int_equal(epoch_at(1), 2);
+}
+
+static void no_empty_change_beside_a_node_that_would_not_keep_it(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, ALL);
+	lose_file(1);
+	members_follows(w.m[1], ALL, false);
+	link_to_all(1);
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(1), 1);
+	down(ALL);
+	settle();
+	assert_int_equal(epoch_at(1), 2);
+}
+
+static void empty_change_spreads_no_disputed_address(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, MASTERS);
+	lose_file(1);
+	members_misnames(w.m[1], 2, true);
+	link_to_all(1);
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(1), 1);
+	members_misnames(w.m[1], 2, false);
+	later(SEC);
+	assert_int_equal(epoch_at(1), 2);
+}
+
+static void failed_setnodes_is_not_finished_unasked(void **state)
+{
+	(void)state;
+	struct config_msg removal = proposal(5, 3, 3);
+	world(MASTERS, 0, MASTERS);
+	tell(2, 3, &removal);
+	save(2);
+	drop_all(2);
+	lose_file(1);
+	link_to_all(1);
+	settle();
+	struct change_ballot promised = w.disk[2].promised;
+	assert_int_equal(promised.node, 1);
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(2), 1);
+	assert_int_equal(w.disk[2].promised.n, promised.n); /* and it does not ask again */
+	assert_idle(1);
+}
+
+static void empty_change_refuses_no_setnodes(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, ALL);
+	lose_file(1);
+	link_to_all(1);
+	link_nodes(2, ALL, false);
+	begin(2, "\1\2\3\4", NULL); /* waits for that link */
+	settle();
+	assert_int_equal(epoch_at(2), 2);
+	link_nodes(2, ALL, true);
+	later(SEC);
+	assert_result(2, "");
+}
+
+static void setnodes_takes_the_place_of_the_empty_change(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, ALL);
+	lose_file(1);
+	link_to_all(1);
+	struct config_msg news;
+	uint8_t to;
+	for (unsigned id = 2; id <= MASTERS; id++)
+		while (members_take_message(w.m[id], &to, &news))
+			tell(to, id, &news);
+	save(1);
+	(void)said(1, 2, CONFIG_NEWS);
+	(void)said(1, 2, CONFIG_PREPARE);
+	begin(1, "\1\2\3\4", NULL);
+	later(SEC);
+	assert_result(1, "");
+	assert_int_equal(epoch_at(1), 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(dead_master_is_replaced_after_a_lost_file),
+		cmocka_unit_test(members_can_change_after_each_master_has_lost_its_file),
+		cmocka_unit_test(own_vote_does_not_count_for_the_empty_change),
+		cmocka_unit_test(no_empty_change_beside_a_node_that_would_not_keep_it),
+		cmocka_unit_test(empty_change_spreads_no_disputed_address),
+		cmocka_unit_test(failed_setnodes_is_not_finished_unasked),
+		cmocka_unit_test(empty_change_refuses_no_setnodes),
+		cmocka_unit_test(setnodes_takes_the_place_of_the_empty_change),
+	};
+	return cmocka_run_group_tests(tests, NULL, world_end);
+}
