@@ -73,7 +73,7 @@ enum verdict {
 	VERDICT_CEIL,      /* n above the durable ceiling, which is being raised */
 	VERDICT_LIMIT,     /* no room for another lease */
 	VERDICT_PROMISED,  /* RELEASE: the guard does not match */
-	VERDICT_CONFIRMED, /* ABORT: somebody adopted the attempt */
+	VERDICT_CONFIRMED, /* not sent: no ABORT asks for an answer */
 	VERDICT_ABSENT,    /* EXTEND PREPARE ACCEPT: not live here */
 	VERDICT_OTHER,     /* EXTEND: live, another uid or token */
 	VERDICT_MISMATCH,  /* EXTEND: live, another value */
@@ -93,10 +93,10 @@ enum verdict {
 
 enum msg_flag {
 	MSG_UNCONFIRMED = 1 << 0, /* the live entry told of is still a promise */
-	MSG_WAS_LIVE = 1 << 1,    /* RELEASE ABORT: it was there until now */
+	MSG_WAS_LIVE = 1 << 1,    /* RELEASE: it was there until now */
 	MSG_PREV_RELEASED =
-		1 << 2, /* TRYLOCK: prev was given up by its holder. No coordinator says so */
-	MSG_PREV_REMOVED = 1 << 3, /* ACK: prev was removed in the same step */
+		1 << 2, /* TRYLOCK: no release sets it, and only the first one reads it */
+	MSG_PREV_REMOVED = 1 << 3, /* ACK: only the first release sets it, and none reads it */
 	MSG_HAS_VALUE = 1 << 4,    /* value is meant, even when empty (set by the sender) */
 	MSG_ONE_KEY = 1 << 5,      /* SYNC: asks for the entry of key and nothing else */
 	MSG_HEARSAY =

@@ -54,18 +54,19 @@ static void test_master_replaces_only_abandoned_attempts(void **state)
 	for (unsigned i = 0; i < 4; i++) {
 		struct fixture *f = fixture_new(3, NULL);
 		struct ballot a = ballot_after(f, 10), b = ballot_after(f, 20);
-		bool confirmed = i & 1, released = i & 2;
+		bool confirmed = i & 1;
+		uint8_t flags = i & 2 ? MSG_FLAGS_ALL & ~MSG_GRANTED : 0; /* none makes a lock go */
 		trylock(f, a, none, 0, 10000);
 		if (confirmed)
 			send_uid(f, MSG_CONFIRM, a);
-		trylock(f, b, a, released ? MSG_PREV_RELEASED : 0, 10000);
-		if (!confirmed || released)
+		trylock(f, b, a, flags, 10000);
+		if (!confirmed)
 			send_uid(f, MSG_CONFIRM, b);
-		assert_int_equal(held_token(f), confirmed && !released ? a.n : b.n);
+		assert_int_equal(held_token(f), confirmed ? a.n : b.n);
 		/* Another prev than the one that is there removes nothing. */
 		struct ballot c = ballot_after(f, 30);
-		trylock(f, c, (struct ballot){a.n, 78}, MSG_PREV_RELEASED, 10000);
-		assert_int_equal(held_token(f), confirmed && !released ? a.n : b.n);
+		trylock(f, c, (struct ballot){a.n, 78}, flags, 10000);
+		assert_int_equal(held_token(f), confirmed ? a.n : b.n);
 		fixture_free(f);
 	}
 }

@@ -33,22 +33,11 @@ static void tell_value(const struct engine *e, const struct lease *l, struct msg
 	reply->flags |= MSG_HAS_VALUE;
 }
 
-/* Remove the attempt that @m replaces, if it is still only a promise. */
-static uint32_t remove_previous(
-	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
+/* An attempt that is given up goes only while it is a promise. An EXTEND by value may have adopted
+ * it: then it is somebody's lock. */
+static bool is_promise_of(const struct lease *l, struct ballot uid)
 {
-	struct lease *l = lease_at(e, ref);
-	if (m->prev.n == 0 || !ballot_eq(lease_uid(l), m->prev))
-		return ref;
-	bool granted = !(l->flags & LEASE_UNCONFIRMED);
-	if (granted && !(m->flags & MSG_PREV_RELEASED))
-		return ref;
-	if (l->flags & LEASE_UNCONFIRMED)
-		lease_withdraw(e, hash, ref);
-	else
-		lease_end(e, hash, ref);
-	reply->flags |= MSG_PREV_REMOVED;
-	return 0;
+	return ballot_eq(lease_uid(l), uid) && (l->flags & LEASE_UNCONFIRMED);
 }
 
 /* SHADOW and RESYNC: nothing is granted and nothing told; a release is sealed all the same. */
@@ -107,8 +96,10 @@ static bool on_trylock(
 		return true;
 	}
 	bool granted = (m->flags & MSG_GRANTED) != 0;
-	if (ref != 0)
-		ref = remove_previous(e, hash, ref, m, reply);
+	if (ref != 0 && is_promise_of(lease_at(e, ref), m->prev)) {
+		lease_withdraw(e, hash, ref);
+		ref = 0;
+	}
 	if (ref != 0 && granted && lease_at(e, ref)->token < m->uid.n) {
 		lease_end(e, hash, ref); /* as CONFIRM does */
 		ref = 0;
@@ -196,15 +187,9 @@ static bool on_abort(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
 	reply->verdict = VERDICT_ACK;
-	if (ref != 0 && ballot_eq(lease_uid(lease_at(e, ref)), m->uid)) {
-		/* An EXTEND by value may have adopted the attempt: then it is somebody's lock. */
-		if (lease_at(e, ref)->flags & LEASE_UNCONFIRMED) {
-			lease_withdraw(e, hash, ref);
-			reply->flags |= MSG_WAS_LIVE;
-			ref = 0;
-		} else {
-			reply->verdict = VERDICT_CONFIRMED;
-		}
+	if (ref != 0 && is_promise_of(lease_at(e, ref), m->uid)) {
+		lease_withdraw(e, hash, ref);
+		ref = 0;
 	}
 	seal(e, hash, ref, m->uid.n);
 	if (ref == 0)
