@@ -129,13 +129,9 @@ static void ask_again(struct engine *e, const struct op *op)
 			mask |= (uint16_t)(1u << i);
 	if (mask == 0)
 		return;
-	struct msg m = trylock(e, op), reply;
-	m.slot = op->slot;
-	m.key = op_key(e, op);
+	struct msg m = trylock(e, op);
 	m.flags |= MSG_GRANTED;
-	send_masters(e, mask & e->masters.links_up, &m);
-	if (e->masters.self_index != NO_MASTER && (mask & (1u << e->masters.self_index)))
-		(void)master_handle(e, op->hash, &m, &reply);
+	op_tell(e, op, &m, mask);
 }
 
 static void send_confirm(struct engine *e, const struct op *op)
@@ -171,11 +167,8 @@ static void abort_attempt(struct engine *e, struct op *op, struct ballot uid, ui
 	if (mask == 0)
 		return;
 	e->stats.aborts++;
-	struct msg m = {.type = MSG_ABORT, .slot = op->slot, .key = op_key(e, op), .uid = uid};
-	send_masters(e, mask, &m);
-	struct msg reply;
-	if (e->masters.self_index != NO_MASTER && (mask & (1u << e->masters.self_index)))
-		(void)master_handle(e, op->hash, &m, &reply);
+	struct msg m = {.type = MSG_ABORT, .uid = uid};
+	op_tell(e, op, &m, mask);
 }
 
 /* Masters that acknowledged or are silent. Only HELD and STALE bind a master: after another refusal

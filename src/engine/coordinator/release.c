@@ -123,15 +123,8 @@ static void release_leftovers(struct engine *e, struct op *op, uint16_t mask)
 			mask |= (uint16_t)(1u << i);
 	if (mask == 0)
 		return;
-	struct msg m = {.type = MSG_RELEASE,
-		.slot = op->slot,
-		.key = op_key(e, op),
-		.uid = op->uid,
-		.op_id = op->op_id};
-	struct msg reply;
-	send_masters(e, mask, &m);
-	if (mask & own_bit(e))
-		(void)master_handle(e, op->hash, &m, &reply);
+	struct msg m = {.type = MSG_RELEASE, .uid = op->uid, .op_id = op->op_id};
+	op_tell(e, op, &m, mask);
 }
 
 static uint64_t repeated_ns(const struct engine *e)

@@ -52,12 +52,8 @@ static uint16_t promised_by(const struct engine *e, const struct op *op)
  */
 static void send_learned(struct engine *e, const struct op *op, uint16_t mask, struct msg m)
 {
-	struct msg reply;
-	m.req = 0;
 	m.flags = MSG_HAS_VALUE | MSG_HEARSAY;
-	send_masters(e, mask, &m);
-	if (e->masters.self_index != NO_MASTER && (mask & (1u << e->masters.self_index)))
-		(void)master_handle(e, op->hash, &m, &reply);
+	op_tell(e, op, &m, mask);
 }
 
 /* A new value that is written once more may have been read, and extended by its new owner. */

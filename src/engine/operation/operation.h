@@ -80,6 +80,8 @@ void round_begin(struct engine *e, struct op *op, struct msg *m, uint16_t mask);
 void round_self(struct engine *e, struct op *op, const struct msg *m, uint64_t due_fast_ns);
 /* Send the request of this round to the other masters that have not answered it. */
 void round_repeat(struct engine *e, const struct op *op, struct msg *m);
+/* Send @m to the masters of @mask, this node's included, and ask for no answer. */
+void op_tell(struct engine *e, const struct op *op, struct msg *m, uint16_t mask);
 void round_answer(struct engine *e, unsigned from_index, const struct msg *m);
 /* A majority has answered. Give the other masters @ns more, but 25 ms at most. */
 void round_wait_for(struct engine *e, struct op *op, uint64_t ns);

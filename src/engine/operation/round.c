@@ -77,6 +77,17 @@ void round_repeat(struct engine *e, const struct op *op, struct msg *m)
 	send_request(e, op, m, op->asked & (uint16_t)~op->answered);
 }
 
+void op_tell(struct engine *e, const struct op *op, struct msg *m, uint16_t mask)
+{
+	struct msg reply;
+	m->slot = op->slot;
+	m->key = op_key(e, op);
+	m->req = 0;
+	send_masters(e, mask, m);
+	if (e->masters.self_index != NO_MASTER && (mask & (1u << e->masters.self_index)))
+		(void)master_handle(e, op->hash, m, &reply);
+}
+
 /* Beside the verdict. False: no room. */
 static bool keep_answer(struct engine *e, struct answer *a, const struct msg *m)
 {
