@@ -3,6 +3,22 @@
 
 #include "engine/queue/queue.h"
 
+/* How long the votes for a lock or an extension may take, and still count. A lease too short to be
+ * believed at all is granted with a validity of nothing. */
+static inline uint64_t lease_window_ns(const struct engine *e, const struct op *op)
+{
+	uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
+	return belief_ns == 0 || belief_ns > e->attempt_ns ? e->attempt_ns : belief_ns;
+}
+
+/* The client counts from its request. It has waited at least as long as @op did for its round. */
+static inline uint64_t lease_valid_ms(const struct engine *e, const struct op *op)
+{
+	uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
+	uint64_t waited_ns = less_drift(e, op->t0_slow_ns - op->asked_slow_ns);
+	return belief_ns == 0 ? 0 : (waited_ns + belief_ns) / NS_PER_MS;
+}
+
 /* ---- steps.c ---- */
 extern const struct op_steps op_steps[OP_STATES];
 

@@ -47,10 +47,7 @@ static void extended(struct engine *e, struct op *op, struct ballot uid, unsigne
 	e->stats.extended++;
 	struct result *r = op_reply(e, op, OUT_OK);
 	r->token = uid.n;
-	/* Counted from the request; an adoption may have waited in line before this round began. */
-	uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
-	uint64_t waited_ns = less_drift(e, op->t0_slow_ns - op->asked_slow_ns);
-	r->valid_ms = belief_ns == 0 ? 0 : (waited_ns + belief_ns) / NS_PER_MS;
+	r->valid_ms = lease_valid_ms(e, op);
 	r->votes = r->commits = (uint8_t)acks;
 	op_free(e, op);
 }
@@ -140,8 +137,6 @@ void extend_answered(struct engine *e, struct op *op)
 	unsigned same = of_one_version(e, op);
 	op->prolonged |= acks > 0;
 	if (same >= e->masters.majority) {
-		uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
-		bool ended = belief_ns != 0 && e->now.fast_ns - op->t0_ns >= belief_ns;
 		if (op->adopting && !op->keeps_ballot && !op->renewed) {
 			/* A RELEASE carries the ballot that it compared the value under. A client
 			 * that had no answer to one may take its lock up again before the messages
@@ -149,7 +144,7 @@ void extend_answered(struct engine *e, struct op *op)
 			op_prepare(e, op, GOAL_EXTEND);
 		} else if (op->exact && shorten_count(e, op) < e->masters.majority)
 			shorten_start(e, op);
-		else if (round_in_window(e, op) && !ended)
+		else if (e->now.fast_ns - op->t0_ns < lease_window_ns(e, op))
 			extended(e, op, uid, acks);
 		else
 			refused(e, op, OUT_UNKNOWN);

@@ -1,14 +1,6 @@
 /* LOCK: vote and commit in one round (protocol.md 2.6, 2.7), waiting in line, and giving up. */
 #include "engine/coordinator/coordinator.h"
 
-/* How long a majority's promises may take to arrive and still be a lock. A lease too short to be
- * believed at all is granted with a validity of nothing. */
-static uint64_t lock_window_ns(const struct engine *e, const struct op *op)
-{
-	uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
-	return belief_ns == 0 || belief_ns > e->attempt_ns ? e->attempt_ns : belief_ns;
-}
-
 static void wait_in_queue(struct engine *e, struct op *op)
 {
 	round_reset(e, op);
@@ -79,7 +71,7 @@ static struct msg trylock(const struct engine *e, const struct op *op)
 /* The end of the attempt, or the next repetition of its TRYLOCK. */
 static uint64_t attempt_due_ns(const struct engine *e, const struct op *op)
 {
-	uint64_t end_ns = op->t0_ns + lock_window_ns(e, op);
+	uint64_t end_ns = op->t0_ns + lease_window_ns(e, op);
 	uint64_t again_ns = e->now.fast_ns + round_again_ns(e);
 	return again_ns < end_ns ? again_ns : end_ns;
 }
@@ -217,11 +209,8 @@ static void grant(struct engine *e, struct op *op, unsigned votes)
 	if (!op->in_queue)
 		ticket_used(e, op);
 	struct result *r = op_reply(e, op, OUT_OK);
-	uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
-	/* Belief counts from the client's request; the wait here is a lower bound of that. */
-	uint64_t waited_ns = less_drift(e, op->t0_slow_ns - op->asked_slow_ns);
 	r->token = op->uid.n;
-	r->valid_ms = belief_ns == 0 ? 0 : (waited_ns + belief_ns) / NS_PER_MS;
+	r->valid_ms = lease_valid_ms(e, op);
 	r->votes = r->commits = (uint8_t)votes;
 	r->receipt = op->receipt;
 	if (!op->receipt) {
@@ -396,7 +385,7 @@ static bool is_last_attempt(const struct engine *e, const struct op *op)
 /* The lease of this waiter has ended before its round, and may be too short for any. */
 static bool is_too_short(const struct engine *e, const struct op *op)
 {
-	uint64_t window_ns = lock_window_ns(e, op);
+	uint64_t window_ns = lease_window_ns(e, op);
 	return op->in_queue && op->attempts >= 3 && window_ns < e->attempt_ns &&
 	       e->now.fast_ns - op->t0_ns >= window_ns;
 }
@@ -431,7 +420,7 @@ static void failed(struct engine *e, struct op *op)
 		round_rtt_refused(e, op);
 	op->heard = (uint8_t)count_bits(op->answered);
 	bool cut_short =
-		e->now.fast_ns - op->t0_ns < lock_window_ns(e, op) && round_outstanding(op) > 0;
+		e->now.fast_ns - op->t0_ns < lease_window_ns(e, op) && round_outstanding(op) > 0;
 	bool taken = is_taken(e, op, &f);
 	if (f.held_confirmed >= e->masters.blocking || (taken && f.held_confirmed == f.refused))
 		op->refusal = OUT_HELD;
@@ -489,7 +478,7 @@ void lock_answered(struct engine *e, struct op *op)
 {
 	unsigned votes = round_count(e, op, VERDICT_ACK);
 	unsigned refused = count_refusals(e, op, votes);
-	bool in_window = e->now.fast_ns - op->t0_ns < lock_window_ns(e, op);
+	bool in_window = e->now.fast_ns - op->t0_ns < lease_window_ns(e, op);
 	/* Where masters are unreachable, one refusal makes a majority impossible: the others are
 	 * still heard, for it takes a blocking set to say why. */
 	if (votes >= e->masters.majority && in_window)
