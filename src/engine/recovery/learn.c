@@ -193,7 +193,7 @@ void learn_settle(struct engine *e, const struct slot_job *j, uint64_t hash, uin
 	bool over = (l->flags & LEASE_SEALED) || e->now.slow_ns >= l->end_ns;
 	struct count c = count_holders(e, j, l, over);
 	/* Half of an even number of masters is a blocking set, and so is the other half. */
-	if (is_free(&c) || (over && c.rivals + c.unclear == 0)) {
+	if (is_free(&c)) {
 		lease_end(e, hash, ref);
 	} else if (c.holders >= c.need) {
 		hold(e, j, hash, ref);

@@ -46,8 +46,12 @@ static void raise_floor(struct engine *e, uint16_t slot, uint64_t floor_n)
 /* ---- clearing: only this master's own memory is left, or nothing ---- */
 
 /* False: a promise of before the change is open, and its coordinator has been asked. */
-static bool clear_own(struct engine *e, struct gathered g)
+static bool clear(struct engine *e, const struct slot_job *j, struct gathered g)
 {
+	bool keeps = j->keeps || e->recovery.slot_state[j->slot] == SLOT_RETIRED;
+	/* What a replica has copied since it was a master is not what it has to forget. */
+	if (!keeps && j->kind == JOB_FORGET && (lease_at(e, g.ref)->flags & LEASE_COPY))
+		return true;
 	if (lease_at(e, g.ref)->flags & LEASE_IN_REPAIR)
 		g.ref = repair_stop(e, g.hash, g.ref);
 	if (g.ref == 0)
@@ -55,7 +59,7 @@ static bool clear_own(struct engine *e, struct gathered g)
 	struct lease *l = lease_at(e, g.ref);
 	/* A replica's copy may be of a released lock. It is still here if the masters have changed
 	 * twice before this node, a new master, came to this slot. */
-	if (l->flags & (LEASE_REPORTED | LEASE_SEALED | LEASE_COPY)) {
+	if (!keeps || (l->flags & (LEASE_REPORTED | LEASE_SEALED | LEASE_COPY))) {
 		lease_withdraw(e, g.hash, g.ref);
 		return true;
 	}
@@ -69,21 +73,6 @@ static bool clear_own(struct engine *e, struct gathered g)
 		return true;
 	promise_ask(e, g.ref);
 	return false;
-}
-
-static bool clear(struct engine *e, struct slot_job *j, struct gathered g)
-{
-	const struct lease *l = lease_at(e, g.ref);
-	if (j->keeps || e->recovery.slot_state[j->slot] == SLOT_RETIRED)
-		return clear_own(e, g);
-	/* What a replica has copied since it was a master is not what it has to forget. */
-	if (j->kind == JOB_FORGET && (l->flags & LEASE_COPY))
-		return true;
-	if (l->flags & LEASE_IN_REPAIR)
-		g.ref = repair_stop(e, g.hash, g.ref);
-	if (g.ref != 0)
-		lease_withdraw(e, g.hash, g.ref);
-	return true;
 }
 
 /* ---- asking ---- */

@@ -368,7 +368,6 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 	l->end_ns = h->end_ns; /* a doubt may have been about a longer lease */
 	lease_flags(e, l, 0, LEASE_IN_REPAIR | LEASE_IN_DOUBT);
 	lease_accept_reports(e, l);
-	l->reports = 0;
 	lease_rearm(e, ref);
 	if (!(l->flags & LEASE_UNCONFIRMED))
 		key_held(e, h->hash, lease_key(l));
