@@ -21,7 +21,7 @@ void extend_start(struct engine *e, struct op *op)
 	if (round_put_off(e, op, mask))
 		return;
 	if (count_bits(mask) < e->masters.majority) {
-		refused(e, op, op->voided ? OUT_UNKNOWN : OUT_NOQUORUM);
+		refused(e, op, OUT_NOQUORUM);
 		return;
 	}
 	op->state = OPS_EXTEND;
@@ -78,7 +78,7 @@ static bool is_half_written(
 /* A master that has not answered may have extended. */
 static void finish_write(struct engine *e, struct op *op)
 {
-	op->prolonged |= round_outstanding(op) > 0 || op->voided;
+	op->prolonged |= round_outstanding(op) > 0;
 	op_prepare(e, op, GOAL_EXTEND);
 }
 

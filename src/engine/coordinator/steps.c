@@ -26,7 +26,7 @@ static void retry(struct engine *e, struct op *op)
 	} else if (op->adopting) {
 		op_adopted(e, op, OUT_UNKNOWN);
 	} else {
-		op_finish(e, op, op->voided ? OUT_UNKNOWN : OUT_BUSY);
+		op_finish(e, op, OUT_BUSY);
 	}
 }
 

@@ -305,7 +305,8 @@ bool op_renew(struct engine *e, struct op *op)
 	op->voided |= op->removed != 0;
 	if (e->op_steps[op->state].masters_changed == NULL)
 		return false;
-	op->voided |= op->state == OPS_EXTEND || op->state == OPS_RELEASE;
+	op->prolonged |= op->state == OPS_EXTEND;
+	op->voided |= op->state == OPS_RELEASE;
 	op->config = e->masters.configs; /* also where nothing is sent and only time has to pass */
 	e->op_steps[op->state].masters_changed(e, op);
 	return true;

@@ -88,7 +88,7 @@ struct op {
 	bool maybe;    /* an ACCEPT of an UPDATE may have taken effect somewhere */
 	bool was_live; /* RELEASE: ours removed something; WAIT*: what it waits for has happened */
 	bool sent;
-	bool voided; /* a round was cut off by a change of the masters: what it did is not known */
+	bool voided; /* RELEASE: a change of the masters has cut off a round, with unknown effect */
 	bool prolonged;  /* a master has carried out its EXTEND, or may have */
 	bool may_land;   /* a RELEASE was sent */
 	bool resend;     /* RELEASE: again when enough masters are there */
