@@ -238,7 +238,7 @@ struct failure {
 	uint64_t remaining_ns;
 };
 
-static struct failure explain(struct engine *e, const struct op *op)
+static struct failure explain(const struct engine *e, const struct op *op)
 {
 	struct failure f = {.limit = round_count(e, op, VERDICT_LIMIT)};
 	struct ballot uid;
@@ -248,10 +248,7 @@ static struct failure explain(struct engine *e, const struct op *op)
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
 		const struct answer *a = &op->answers[i];
 		f.refused += is_refusal(op->verdicts[i]);
-		if (op->verdicts[i] == VERDICT_STALE) {
-			f.stale = true;
-			ballot_merge(e, a->n);
-		}
+		f.stale |= op->verdicts[i] == VERDICT_STALE;
 		shadows += op->verdicts[i] == VERDICT_SHADOW;
 		if (op->verdicts[i] == VERDICT_SHADOW && a->remaining_ns > f.remaining_ns)
 			f.remaining_ns = a->remaining_ns;

@@ -247,13 +247,6 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	}
 }
 
-static void merge_higher(struct engine *e, const struct op *op)
-{
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (op->verdicts[i] == VERDICT_HIGHER)
-			ballot_merge(e, op->answers[i].b.n);
-}
-
 /* A RELEASE has taken some copies away and finds the rest gone. Has nobody written over the value
  * meanwhile? A write needs a majority, and none of it is among those whose copy this RELEASE took
  * nor among those that still have the record it was compared with. The others may have accepted one
@@ -274,11 +267,8 @@ static bool is_unchanged(const struct engine *e, const struct op *op)
 
 static void absent(struct engine *e, struct op *op)
 {
-	uint64_t released = release_before(e, op);
-	/* Who says so is sealed up to the ballot of this round: it has to be above. */
-	bool too_low = released > op->b.n && e->now.fast_ns < op->deadline_ns;
-	if (too_low)
-		ballot_merge(e, released);
+	/* Who tells of a release is sealed up to the ballot of this round: it has to be above. */
+	bool too_low = release_before(e, op) > op->b.n && e->now.fast_ns < op->deadline_ns;
 	if (op->goal == GOAL_READ || too_low)
 		op_retry_later(e, op);
 	else if (op->goal == GOAL_RELEASE && op->was_live && !op->voided && is_unchanged(e, op))
@@ -338,7 +328,6 @@ static void retry_in_turn(struct engine *e, struct op *op)
 /* A majority cannot be had in this round any more. */
 static void round_lost(struct engine *e, struct op *op)
 {
-	merge_higher(e, op);
 	bool contended =
 		round_count(e, op, VERDICT_HIGHER) + round_count(e, op, VERDICT_BUSY) > 0 ||
 		(round_count(e, op, VERDICT_PROMISE) > 0 &&

@@ -127,6 +127,7 @@ static void take_answer(struct engine *e, struct op *op, unsigned from_index, co
 {
 	uint16_t bit = (uint16_t)(1u << from_index);
 	if (!is_bare(m)) {
+		ballot_merge(e, m->n); /* the next ballot is above what a master refuses */
 		if (!keep_answer(e, &op->answers[from_index], m))
 			return;
 		op->told |= bit;
