@@ -81,12 +81,37 @@ static void lock_that_is_younger_than_the_request_stays(void **state)
 	fixture_free(f);
 }
 
+/* Danger: a change of the masters puts a release off. When it goes on, its node is the sticky
+ * coordinator of the next lock of that value. */
+static void lock_that_came_while_the_release_was_put_off_stays(void **state)
+{
+	for (unsigned gap_ms = 100; gap_ms <= 400; gap_ms += 60) {
+		struct fixture *f = fixture_new_masters(4, 4, fixture_one_slot);
+		fixture_lock_ok(f, 1, "k", "v", 200);
+		fixture_run_ms(f, 150);
+		struct engine_members before = fixture_members(f, 1);
+		struct engine_members next = fixture_next(&before, 0, 4);
+		fixture_config(f, 1, &next);
+		uint64_t release = fixture_release(f, 1, "k", "v");
+		fixture_run_ms(f, gap_ms);
+		uint64_t lock = fixture_lock(f, 1, "k", "v", TTL_MS);
+		fixture_run_ms(f, 1);
+		for (unsigned id = 2; id <= 4; id++)
+			fixture_config(f, id, &next);
+		assert_int_equal(fixture_await(f, lock), OUT_OK);
+		assert_int_equal(fixture_await(f, release), OUT_NOTFOUND);
+		assert_int_equal(fixture_lock_at_last(f, 3, "k", "third", TTL_MS), OUT_HELD);
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(next_lock_of_the_same_value_stays),
 		cmocka_unit_test(write_at_a_repaired_copy_is_not_overlooked),
 		cmocka_unit_test(lock_that_is_younger_than_the_request_stays),
+		cmocka_unit_test(lock_that_came_while_the_release_was_put_off_stays),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

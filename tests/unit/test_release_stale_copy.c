@@ -61,8 +61,8 @@ static void stale_copy_is_no_release(void **state)
 	}
 }
 
-/* A new configuration puts the release off, and its second start is the sticky one. */
-static void stale_copy_is_no_release_at_the_second_start(void **state)
+/* A new configuration puts the release off, and it goes on with a PREPARE. */
+static void release_that_was_put_off_finds_the_later_lock(void **state)
 {
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
@@ -74,8 +74,9 @@ static void stale_copy_is_no_release_at_the_second_start(void **state)
 	uint64_t tag = fixture_release(f, 1, "k", "me");
 	fixture_config(f, 2, &same);
 	fixture_config(f, 3, &same);
-	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
-	assert_repetition_releases(f);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_lock_ok(f, 2, "k", "rival", TTL_MS);
+	fixture_free(f);
 }
 
 /* Master 2 knows the later lock only as a promise, and master 3 does not answer. */
@@ -190,7 +191,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stale_copy_is_no_release),
-		cmocka_unit_test(stale_copy_is_no_release_at_the_second_start),
+		cmocka_unit_test(release_that_was_put_off_finds_the_later_lock),
 		cmocka_unit_test(promise_may_be_the_later_lock),
 		cmocka_unit_test(stale_copy_is_no_update),
 		cmocka_unit_test(later_lock_is_extended_and_broken),

@@ -61,10 +61,9 @@ void release_start(struct engine *e, struct op *op)
 	bool sticky = l != NULL && lease_is_sticky(e, l, op->slot) &&
 		      release_is_of(e, op, l->token, lease_value(l)) &&
 		      count_bits(masters_reachable(e, op->slot)) >= e->masters.majority;
-	op->goal = GOAL_NONE; /* an earlier start may have been put off */
 	if (sticky)
 		release_send(e, op, lease_uid(l), lease_pb(e, l), lease_last_op(e, l));
-	else if (op->idempotent && l != NULL && op->backoff_ns == 0)
+	else if (op->idempotent && l != NULL)
 		op_retry_later(e, op); /* another node was asked too, and may need one round */
 	else
 		op_prepare(e, op, GOAL_RELEASE);

@@ -12,9 +12,8 @@ static void retry(struct engine *e, struct op *op)
 			op_finish(e, op, op->maybe ? OUT_UNKNOWN : OUT_BUSY);
 		else if (!op->sent && op->kind == OP_UPDATE) /* put off: one round may do */
 			update_start(e, op);
-		else if (!op->sent)
-			release_start(e, op);
-		else
+		else /* a release too: only PREPARE tells whether a lock is younger than the request
+		      */
 			op_prepare(e, op, op->kind == OP_UPDATE ? GOAL_UPDATE : GOAL_RELEASE);
 	} else if (op->kind == OP_READ_QUORUM) {
 		if (late)
