@@ -59,6 +59,10 @@ void prepare_timeout(struct engine *e, struct op *op); /* also of ACCEPT */
 void release_start(struct engine *e, struct op *op);
 /* Does the client want to release this grant, with this value? */
 bool release_is_of(const struct engine *e, const struct op *op, uint64_t token, struct bytes value);
+/* May it take the instance that the masters have promised? The next holder may use the same value.
+ * So it keeps to the one for which it has sent a RELEASE, and takes none that is younger than its
+ * request. */
+bool release_may_take(const struct engine *e, const struct op *op, struct ballot uid);
 /* The token that was released by this value lately, by the masters' answers to PREPARE; 0: none. */
 uint64_t release_before(const struct engine *e, const struct op *op);
 /* If there is one, answer OK and free @op. */

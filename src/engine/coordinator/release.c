@@ -23,6 +23,18 @@ bool release_is_of(const struct engine *e, const struct op *op, uint64_t token, 
 	return op->any_value || bytes_eq(value, op_value(e, op));
 }
 
+bool release_may_take(const struct engine *e, const struct op *op, struct ballot uid)
+{
+	if (op->may_land)
+		return ballot_eq(uid, op->uid);
+	uint64_t age_ns = less_drift(e, op->t0_slow_ns - op->asked_slow_ns);
+	bool is_older = false;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		is_older |= op->verdicts[i] == VERDICT_PROMISE &&
+			    ballot_eq(op->answers[i].uid, uid) && op->answers[i].held_ns >= age_ns;
+	return is_older || op->has_token;
+}
+
 /* A majority held it, and a majority does not hold it now: a master of both knows why not. Where
  * that majority holds another grant it has to be a later one: only then can no vote that comes
  * after its answers bring this one. */
@@ -220,7 +232,7 @@ void release_heard(struct engine *e, struct op *op)
 /* Or it was there when its value was compared, and that is all that the client asks. */
 static bool has_removed(const struct op *op)
 {
-	return op->was_live || op->idempotent || op->kind == OP_LAG;
+	return op->removed != 0 || op->idempotent || op->kind == OP_LAG;
 }
 
 static void released(struct engine *e, struct op *op, unsigned acks)
@@ -241,7 +253,7 @@ static void released(struct engine *e, struct op *op, unsigned acks)
 	if (full || count_bits(op->asked) != e->cfg.n_masters)
 		detour_at_once(e, op, unlinked_masters(e) | (full ? e->masters.links_up : 0));
 	uint16_t left = acks == e->cfg.n_masters ? 0 : unacknowledged(e, op, to_be_told(e, op));
-	if (left == 0 || outcome != OUT_OK || e->ops.n_released == REPEATED_MAX) {
+	if (left == 0 || outcome != OUT_OK || full) {
 		op_free(e, op);
 		return;
 	}
@@ -317,10 +329,9 @@ void release_answered(struct engine *e, struct op *op)
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_ACK && (op->flags[i] & MSG_WAS_LIVE))
 			op->removed |= (uint16_t)(1u << i);
-	op->was_live |= op->removed != 0;
 	if (acks >= e->masters.majority && round_in_window(e, op)) {
 		/* The round before, cut off, may have been the one that removed it. */
-		if (op->voided && !op->was_live)
+		if (op->voided && op->removed == 0)
 			unknown_later(e, op);
 		else if (has_removed(op) || round_outstanding(op) == 0)
 			released(e, op, acks); /* else the last answer may tell of a copy */

@@ -11,7 +11,7 @@ static void goal_failed(struct engine *e, struct op *op, enum outcome outcome)
 		op_finish(e, op, OUT_NOQUORUM);
 	else if (refused && release_is_repeated(e, op))
 		return;
-	else if (op->kind == OP_RELEASE && (!refused || op->was_live))
+	else if (op->kind == OP_RELEASE && (!refused || op->removed != 0))
 		release_fail(e, op, outcome);
 	else /* something of ours may have changed: then nothing else may be claimed */
 		op_finish(e, op, op->maybe ? OUT_UNKNOWN : outcome);
@@ -196,30 +196,10 @@ static void prepared_update(struct engine *e, struct op *op, const struct answer
 		mismatch(e, op, a, same);
 }
 
-/* A RELEASE that was sent for one instance must not go on with the next one, whose holder may use
- * the same value. */
-static bool is_other_instance(const struct op *op, struct ballot uid)
-{
-	return op->may_land && !ballot_eq(uid, op->uid);
-}
-
-/* Nor does a release by value take a lock that began after its request, while it was retried. */
-static bool is_younger(const struct engine *e, const struct op *op, struct ballot uid)
-{
-	if (op->kind != OP_RELEASE || op->has_token || op->may_land)
-		return false;
-	uint64_t age_ns = less_drift(e, op->t0_slow_ns - op->asked_slow_ns);
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (op->verdicts[i] == VERDICT_PROMISE && ballot_eq(op->answers[i].uid, uid) &&
-			op->answers[i].held_ns >= age_ns)
-			return false;
-	return true;
-}
-
 static void prepared(struct engine *e, struct op *op, struct ballot uid)
 {
 	unsigned same;
-	if (is_other_instance(op, uid) || is_younger(e, op, uid)) {
+	if (op->kind == OP_RELEASE && !release_may_take(e, op, uid)) {
 		goal_failed(e, op, OUT_NOTFOUND); /* the key was free before that one */
 		return;
 	}
@@ -271,7 +251,7 @@ static void absent(struct engine *e, struct op *op)
 	bool too_low = release_before(e, op) > op->b.n && e->now.fast_ns < op->deadline_ns;
 	if (op->goal == GOAL_READ || too_low)
 		op_retry_later(e, op);
-	else if (op->goal == GOAL_RELEASE && op->was_live && !op->voided && is_unchanged(e, op))
+	else if (op->goal == GOAL_RELEASE && op->removed != 0 && !op->voided && is_unchanged(e, op))
 		release_send(
 			e, op, op->uid, op->b, op->base_op); /* a majority has to be sealed too */
 	else
@@ -289,8 +269,8 @@ static bool finish_release(struct engine *e, struct op *op)
 		left + round_count(e, op, VERDICT_ABSENT) < e->masters.majority ||
 		!round_in_window(e, op))
 		return false;
-	bool begun = op->was_live || release_before(e, op) == uid.n;
-	if (!begun || is_other_instance(op, uid) || is_younger(e, op, uid))
+	bool begun = op->removed != 0 || release_before(e, op) == uid.n;
+	if (!begun || !release_may_take(e, op, uid))
 		return false;
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);

@@ -10,7 +10,7 @@ static void run_watchers(struct engine *e, const struct queue *l, enum op_kind k
 		i = op->q_next;
 		if (op->kind != kind)
 			continue;
-		op->was_live = true; /* what it waits for has happened */
+		op->happened = true;
 		op_run_later(e, op);
 	}
 }
@@ -133,10 +133,10 @@ void watch_run(struct engine *e, struct op *op)
 		return;
 	}
 	/* What ends and begins again in one step has ended all the same. */
-	bool happened = op->was_live;
+	bool happened = op->happened;
 	if (!happened && !slot_readable(e, op->slot))
 		return;
-	op->was_live = false;
+	op->happened = false;
 	bool held = held_here(e, op, &l);
 	if (op->kind == OP_WAITFOR && held)
 		answer_held(e, op, l);

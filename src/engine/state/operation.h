@@ -74,9 +74,9 @@ struct op {
 	uint16_t slot;
 	uint16_t asked, answered; /* bit per master index */
 	uint16_t told;            /* those whose struct answer says something */
-	uint16_t removed;         /* RELEASE: masters that took their copy away, if not voided */
-	uint64_t timer_ns;        /* fast clock: when the state's timer is due; 0: it has none */
-	uint64_t t0_ns;           /* fast clock: start of the certificate window */
+	uint16_t removed;  /* RELEASE: masters that took their copy away, by index unless voided */
+	uint64_t timer_ns; /* fast clock: when the state's timer is due; 0: it has none */
+	uint64_t t0_ns;    /* fast clock: start of the certificate window */
 
 	/* Side by side: of most votes there is no more to know. */
 	uint8_t verdicts[MASTERS_MAX]; /* 0: none yet */
@@ -86,7 +86,7 @@ struct op {
 		receipt_late;
 	bool orphan;   /* no reply is wanted any more */
 	bool maybe;    /* an ACCEPT of an UPDATE may have taken effect somewhere */
-	bool was_live; /* RELEASE: ours removed something; WAIT*: what it waits for has happened */
+	bool happened; /* WAITFOR, WAITRELEASE: what it waits for */
 	bool sent;
 	bool voided; /* RELEASE: a change of the masters has cut off a round, with unknown effect */
 	bool prolonged;  /* a master has carried out its EXTEND, or may have */
