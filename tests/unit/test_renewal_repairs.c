@@ -201,6 +201,21 @@ static void copy_with_a_higher_promise_does_not_run_out(void **state)
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 
+/* The same, after a renewal at another node than the lock's: that one comes with SHORTEN. */
+static void copy_that_took_a_shorten_does_not_run_out(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "holder", LONG_MS);
+	fixture_run_ms(f, 1000);
+	assert_true(renew(f, 1, OP_UPDATE, LONG_MS));
+	fixture_run_ms(f, 100);
+	fixture_lose(f, 3, 0, MSG_PREPARE);
+	(void)fixture_release(f, 3, "k", "stranger");
+	fixture_let_go(f);
+	outlives_the_first_lease(f, OP_UPDATE);
+}
+
 /* Master 3 gets no answer when it verifies. That of master 1 is kept, with a year remaining. */
 static bool forge_answer(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
@@ -246,6 +261,7 @@ int main(void)
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
 		cmocka_unit_test(copy_with_a_higher_promise_does_not_run_out),
+		cmocka_unit_test(copy_that_took_a_shorten_does_not_run_out),
 		cmocka_unit_test(verification_believes_no_lease_beyond_the_longest),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
