@@ -66,6 +66,33 @@ static void test_crash_soon_after_a_hand_over(void **state)
 	hand_over_and_crash(400);
 }
 
+/* The waiter's attempt has left right behind a RELEASE at its node, but a rival was faster. Master
+ * 1 refuses the attempt after that, and its answer comes after the grant. */
+static void test_crash_after_a_hand_over_that_had_failed(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(5, 3, fixture_one_slot);
+	fixture_lock_ok(f, 4, "k", "first", LEASE_MS);
+	uint64_t tag = fixture_lock_wait(f, 4, "k", "next", LEASE_MS, 60000);
+	fixture_run_ms(f, 100);
+	fixture_delay(f, 4, 0, MSG_TRYLOCK);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 4, "k", "first")), OUT_OK);
+	fixture_lock_ok(f, 5, "k", "rival", LEASE_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, 200);
+	assert_null(fixture_result(f, tag));
+	fixture_delay(f, 5, 1, MSG_RELEASE);
+	fixture_delay_reply(f, 1, 4, MSG_TRYLOCK);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 5, "k", "rival")), OUT_OK);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_let_go(f);
+	uint64_t since_ns = f->now_ns;
+	fixture_run_ms(f, 400);
+	fixture_resync(f, 2);
+	assert_true(extends_in_time(f, since_ns, LEASE_MS));
+	fixture_free(f);
+}
+
 /* Masters 2 and 3 both say that the key is held. */
 static void test_rival_is_refused_at_once(void **state)
 {
@@ -92,6 +119,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_crash_long_after_a_hand_over),
 		cmocka_unit_test(test_crash_soon_after_a_hand_over),
+		cmocka_unit_test(test_crash_after_a_hand_over_that_had_failed),
 		cmocka_unit_test(test_rival_is_refused_at_once),
 		cmocka_unit_test(test_holder_has_its_lock_at_once),
 	};

@@ -154,6 +154,7 @@ void lock_park(struct engine *e, struct op *op, uint64_t look_again_ns)
 	op->round = (op->round + 1) & ROUND_MASK;
 	op->state = OPS_LOCK_PARKED;
 	op->has_waited = true;
+	op->handed = false;
 	op->attempts = 0;
 	if (look_again_ns > POLL_MS * NS_PER_MS)
 		look_again_ns = POLL_MS * NS_PER_MS;
