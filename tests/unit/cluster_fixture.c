@@ -529,7 +529,8 @@ void fixture_taken(struct fixture *f, unsigned id, uint64_t tag)
 
 void fixture_msg(struct fixture *f, unsigned from, unsigned to, struct msg m)
 {
-	m.slot = hash_slot(hash_bytes(m.key), f->node[to].cfg.slots);
+	if (m.type != MSG_REPLY) /* a reply has no key */
+		m.slot = hash_slot(hash_bytes(m.key), f->node[to].cfg.slots);
 	post(f, from, to, &m);
 	fixture_settle(f);
 }

@@ -547,6 +547,64 @@ static void test_copy_is_no_vote_after_two_changes(void **state)
 	fixture_free(f);
 }
 
+enum { COPY_SLOTS = 64 };
+
+/* In the first @slots the log of master @far never reaches back to the copy. */
+struct overrun {
+	unsigned slots;
+	uint8_t far; /* 0: any */
+	unsigned n;
+	uint8_t from[COPY_SLOTS];
+	struct msg gap[COPY_SLOTS];
+};
+
+static bool overrun_log(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	struct overrun *o = f->lose_arg;
+	if (m->type != MSG_REPLY || m->verdict != VERDICT_LOG || m->slot >= o->slots ||
+		(o->far != 0 && from != o->far))
+		return false;
+	assert_true(o->n < COPY_SLOTS);
+	o->from[o->n] = from;
+	o->gap[o->n] = *m;
+	o->gap[o->n].verdict = VERDICT_GAP;
+	o->gap[o->n].flags = 0;
+	o->gap[o->n++].value = (struct bytes){0};
+	return true;
+}
+
+/* How many slots a new replica has copied after a while. */
+static unsigned copied_despite(struct overrun *o)
+{
+	struct fixture *f = fixture_new(4, three_and_one);
+	f->lose = overrun_log;
+	f->lose_arg = o;
+	for (unsigned ms = 0; ms < 1000; ms++) {
+		fixture_run_ms(f, 1);
+		struct overrun now = *o;
+		o->n = 0;
+		for (unsigned i = 0; i < now.n; i++)
+			fixture_msg(f, now.from[i], REPLICA, now.gap[i]);
+	}
+	unsigned copied = fixture_stats(f, REPLICA).slots_in_sync;
+	fixture_free(f);
+	return copied;
+}
+
+/* Danger: two slots change faster than they are copied, and keep both places for ever. */
+static void test_copy_of_busy_slots_lets_others_have_their_turn(void **state)
+{
+	(void)state;
+	assert_int_equal(copied_despite(&(struct overrun){.slots = 2}), COPY_SLOTS - 2);
+}
+
+/* Danger: a slot is copied from a master that is too far away, time after time. */
+static void test_copy_that_was_too_slow_tries_another_master(void **state)
+{
+	(void)state;
+	assert_int_equal(copied_despite(&(struct overrun){.slots = 1, .far = 1}), COPY_SLOTS);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -567,6 +625,8 @@ int main(void)
 		cmocka_unit_test(test_copy_is_no_vote_after_two_changes),
 		cmocka_unit_test(test_copy_demoted),
 		cmocka_unit_test(test_copy_master_departs),
+		cmocka_unit_test(test_copy_of_busy_slots_lets_others_have_their_turn),
+		cmocka_unit_test(test_copy_that_was_too_slow_tries_another_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -176,14 +176,26 @@ static void purge(struct engine *e, uint32_t ref)
 	due_at(e, ref, e->now.slow_ns);
 }
 
-/* What is here is no copy of that log, or ends before it begins. */
+/* The slot goes to the end of the queue, and hears of no EXTEND while it waits. If it had a place,
+ * it asks the next master then, and not before @rest_ns have passed. */
+static void begin_anew(struct engine *e, uint32_t ref, uint64_t rest_ns)
+{
+	struct copy *c = copy_at(e, ref);
+	not_whole(e, ref);
+	bool had_place = c->place != 0;
+	if (had_place)
+		leave_place(e, c);
+	c->tries += had_place;
+	enqueue(e, ref, had_place ? e->now.slow_ns + rest_ns : 0);
+	fill_places(e);
+}
+
+/* What is here is no copy of that log, or ends before it begins. A turn is good for one copy. */
 static void gap(struct engine *e, uint32_t ref, const struct msg *m)
 {
 	struct copy *c = copy_at(e, ref);
-	if (c->place == 0) {
-		not_whole(e, ref); /* it hears of no EXTEND while it waits */
-		enqueue(e, ref, 0);
-		fill_places(e);
+	if (c->place == 0 || c->log != 0) {
+		begin_anew(e, ref, 0);
 		return;
 	}
 	c->log = m->op_id;
@@ -248,27 +260,13 @@ static enum taken take_entries(
 	return TAKEN;
 }
 
-/* Something is missing from here on: not even the same log may be gone on with. A slot that does
- * not fit goes to the end of the queue. */
-static void spoilt(struct engine *e, uint32_t ref)
-{
-	struct copy *c = copy_at(e, ref);
-	not_whole(e, ref);
-	bool had_place = c->place != 0;
-	if (had_place)
-		leave_place(e, c);
-	c->tries += had_place;
-	enqueue(e, ref, had_place ? e->now.slow_ns + e->attempt_ns : 0);
-	fill_places(e);
-}
-
 /* False: it could not be taken in, and the slot begins anew. */
 static bool take(struct engine *e, uint32_t ref, const struct msg *m, struct sync_entry *ret_last)
 {
 	enum taken taken = take_entries(e, slot_of_ref(e, ref), m, ret_last);
 	e->stats.sync_full += taken == TAKEN_NO_ROOM;
 	if (taken != TAKEN)
-		spoilt(e, ref);
+		begin_anew(e, ref, e->attempt_ns);
 	return taken == TAKEN;
 }
 
