@@ -85,6 +85,7 @@ static void test_ballot_for_another_value_is_not_that_of_the_waiter(void **state
 	assert_true(fixture_is_ok(f, fixture_update(f, 1, "a", "p", "q")));
 	fixture_lose(f, 2, 3, MSG_EXTEND);
 	uint64_t tag = fixture_lock_idempotent(f, 2, "a", "x", 30000, 30000);
+	fixture_run_ms(f, 10); /* it gives master 3 a moment */
 	fixture_let_go(f);
 	uint64_t write = fixture_update(f, 1, "a", "q", "x");
 	fixture_run_ms(f, 10);

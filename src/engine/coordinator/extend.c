@@ -95,6 +95,9 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 	struct ballot theirs;
 	unsigned unsure = op->adopting ? 0 : round_best_uid(e, op, VERDICT_MISMATCH, &theirs);
 	bool all_in = round_outstanding(op) == 0;
+	/* An idempotent lock finishes a write only if some master may have its value. */
+	bool stranger = op->adopting && acks == 0;
+	bool nowhere = stranger && absent + other == e->cfg.n_masters;
 	unsigned enough =
 		op->adopting ? e->masters.blocking : e->masters.majority; /* HELD claims less */
 	if (round_count(e, op, VERDICT_LIMIT) >= e->masters.blocking)
@@ -104,9 +107,11 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 					       * this value too */
 	else if (mismatch_decided(e, op) || other - mismatch >= enough)
 		refused(e, op, OUT_NOTOWNER);
-	else if (!all_in && mismatch > 0 && (acks > 0 || !op->adopting))
+	else if (!all_in && mismatch > 0 && !stranger)
 		return; /* the rest decides whether there is something to heal */
-	else if (is_half_written(e, op, uid, acks))
+	else if (!all_in && stranger && is_half_written(e, op, uid, acks))
+		round_wait(e, op);
+	else if (!nowhere && is_half_written(e, op, uid, acks))
 		finish_write(e, op);
 	else if (absent + other - unsure >= enough)
 		refused(e, op, OUT_NOTOWNER);

@@ -293,12 +293,11 @@ static bool comes_second(const struct engine *e, const struct op *op)
 	return false;
 }
 
-/* Two releases, each with the promise of one master and in need of the other one's, refuse each
- * other for as long as both keep coming back: so it is when the third master is away, or has
- * released already. The second one stays away until the first has asked again and released. */
+/* Rivals that need each other's promises refuse each other for as long as all keep coming back.
+ * The second one stays away until the first has asked again, and has written or released. */
 static void retry_in_turn(struct engine *e, struct op *op)
 {
-	bool yields = op->kind == OP_RELEASE && comes_second(e, op);
+	bool yields = comes_second(e, op);
 	op_retry_later(e, op);
 	uint64_t due_ns = op->timer_ns + 4 * e->rtt_ns;
 	if (yields)

@@ -1,0 +1,90 @@
+/* Several coordinators find one write half done, and their masters are far apart. Danger: each
+ * overtakes the write of another, no two masters have the same version any more, and the holder
+ * cannot extend its lock (protocol.md 2.6, Extend). */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { MASTERS = 3, WAY_MS = 40, TTL_MS = 60000 };
+
+static void move_apart(struct fixture *f)
+{
+	for (unsigned from = 1; from <= MASTERS; from++)
+		for (unsigned to = 1; to <= MASTERS; to++)
+			f->way_ms[from][to] = WAY_MS;
+}
+
+/* Each master has another version of the value "held". */
+static void scatter_versions(struct fixture *f)
+{
+	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "held")), OUT_OK);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	fixture_lose(f, 1, 0, MSG_PREPARE);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "held")), OUT_UNKNOWN);
+	fixture_let_go(f);
+}
+
+static bool count_prepares(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	*(unsigned *)f->lose_arg += m->type == MSG_PREPARE;
+	return false;
+}
+
+static void stranger_finishes_no_write(void **state)
+{
+	unsigned prepares = 0;
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	scatter_versions(f);
+	f->lose = count_prepares;
+	f->lose_arg = &prepares;
+	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "stranger", TTL_MS, 0);
+	assert_int_equal(fixture_await(f, tag), OUT_HELD);
+	assert_int_equal(prepares, 0);
+	fixture_free(f);
+}
+
+/* Round trips are measured by granted locks. */
+static void measure_round_trips(struct fixture *f)
+{
+	static const char *const keys[] = {"1", "2", "3"};
+	for (unsigned i = 0; i < 30; i++) {
+		for (unsigned id = 1; id <= MASTERS; id++)
+			(void)fixture_lock(f, id, keys[id - 1], "v", 4 * WAY_MS);
+		fixture_run_ms(f, 6 * WAY_MS);
+	}
+}
+
+/* Clients share the lock, and each extends it again as soon as it has an answer. */
+static void extensions_take_turns(void **state)
+{
+	enum { CLIENTS = 2 * MASTERS };
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	scatter_versions(f);
+	move_apart(f);
+	measure_round_trips(f);
+	uint64_t tags[CLIENTS] = {0};
+	for (unsigned ms = 0; ms < 4000; ms++) {
+		for (unsigned i = 0; i < CLIENTS && i * WAY_MS / 4 <= ms; i++) {
+			if (tags[i] != 0 && fixture_result(f, tags[i]) == NULL)
+				continue;
+			assert_true(tags[i] == 0 || fixture_is_ok(f, tags[i]));
+			tags[i] = fixture_extend(f, 1 + i % MASTERS, "k", "held", TTL_MS);
+		}
+		fixture_run_ms(f, 1);
+	}
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(stranger_finishes_no_write),
+		cmocka_unit_test(extensions_take_turns),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
