@@ -62,14 +62,13 @@ static struct ballot adopt_and_note_abort(struct fixture *f, struct story *s)
 	fixture_run_ms(f, 2500);
 	s->phase = NO_REPORTS;
 	fixture_config_all(f, &m);
-	fixture_run_ms(f, 1950);
+	fixture_run_ms(f, 2100);
 	/* It comes when master 1 has stopped waiting for the coordinator. */
+	struct ballot uid = {fixture_reply(f, tag)->token, f->node[OUTSIDER].cfg.cid};
 	s->abort_arrives = true;
-	fixture_delay(f, OUTSIDER, 1, MSG_ABORT);
-	fixture_run_ms(f, 150);
-	fixture_let_go(f);
+	fixture_msg(f, OUTSIDER, 1, (struct msg){.type = MSG_ABORT, .key = bytes_str("a"), .uid = uid});
 	s->abort_arrives = false;
-	return (struct ballot){fixture_reply(f, tag)->token, f->node[OUTSIDER].cfg.cid};
+	return uid;
 }
 
 static void assert_no_second_holder(struct fixture *f, struct story *s)
