@@ -63,6 +63,7 @@ endif
 # Rules that are broken are missed, and so are clocks that go wrong beyond their bound.
 test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--few=' + sim_mutants.full_path()],
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
+subdir('unit')
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
 place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',

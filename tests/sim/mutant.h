@@ -54,6 +54,7 @@ enum mutant {
 	MUTANT_HELD_UNCOMPARED,       /* LOCK IDEMPOTENT says "held" of what may be its own */
 	MUTANT_VOTE_UNWATCHED,        /* watchers do not look when a slot votes anew */
 	MUTANT_SHORTEN_TWICE,         /* a new value that is written once more shortens again */
+	MUTANT_SHORTEN_HASTY,         /* a SHORTEN does not wait for slower masters */
 	MUTANT_EXTEND_UNDECIDED,      /* NOTOWNER because of half a write */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
@@ -62,6 +63,10 @@ enum mutant {
 	MUTANT_RELEASE_ONE_EPOCH, /* a new configuration ends its repetition */
 	MUTANT_RELEASE_OF_LATER,  /* a master keeps its copy of the lock before */
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
+	MUTANT_RELEASE_NEXT,      /* a release that was sent goes on with the next lock */
+	MUTANT_RELEASE_YOUNGER,   /* a release takes a lock that is younger than its request */
+	MUTANT_RELEASE_RESTARTS,  /* a release that was put off takes the sticky way */
+	MUTANT_RELEASE_OVERLOOKS, /* a master whose copy was removed cannot have taken a write */
 	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */
 	MUTANT_UPDATE_MINORITY,   /* one acknowledgement is a write */
@@ -70,6 +75,8 @@ enum mutant {
 	MUTANT_UPDATE_LATE,        /* an extension is looked for when the write arrives */
 	MUTANT_UPDATE_SHORT,       /* its writers keep the lease for less than was promised */
 	MUTANT_UPDATE_STICKY,      /* sticky in spite of another's promise */
+	MUTANT_UPDATE_PUSHES,      /* only releases take turns for a ballot */
+	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */
 	MUTANT_READ_MINORITY,      /* one copy is the value */
 	/* waiters, 2.9 */
@@ -88,13 +95,15 @@ enum mutant {
 	MUTANT_TRYLOCK_OF_OTHERS,   /* ... or the coordinator's own master is asked only once */
 	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
 	MUTANT_ABORT_UNNOTED,    /* an attempt passes for granted if no ABORT could be sent */
-	MUTANT_QUERY_LATE,       /* a promise that is in a client's way is asked about no sooner */
-	MUTANT_QUERY_DIRECT,     /* ... or not by another master where a link has failed */
-	MUTANT_OWNER_TRUSTED,    /* a waiter waits for its turn while its master has no lock */
-	MUTANT_TURN_OVERTAKEN,   /* a release is handed on where it is, whoever came before */
-	MUTANT_NEWCOMER_FIRST,   /* a holder that asks again overtakes the woken waiter */
-	MUTANT_STAND_LATE,       /* a late STAND takes the ticket of the next waiter */
-	MUTANT_OWNER_SILENT,     /* a master that has lost its power keeps its queues */
+	MUTANT_DOUBLE_UNNOTED, /* an attempt that all have refused is not remembered as given up */
+	MUTANT_QUERY_LATE,     /* a promise that is in a client's way is asked about no sooner */
+	MUTANT_QUERY_DIRECT,   /* ... or not by another master where a link has failed */
+	MUTANT_OWNER_TRUSTED,  /* a waiter waits for its turn while its master has no lock */
+	MUTANT_TURN_OVERTAKEN, /* a release is handed on where it is, whoever came before */
+	MUTANT_NEWCOMER_FIRST, /* a holder that asks again overtakes the woken waiter */
+	MUTANT_HANDED_STAYS,   /* each attempt after a hand-over passes for one */
+	MUTANT_STAND_LATE,     /* a late STAND takes the ticket of the next waiter */
+	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,       /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */
@@ -141,6 +150,9 @@ enum mutant {
 	MUTANT_HEAL_NEVER,       /* what a master has missed is never repaired */
 	MUTANT_HEAL_TRUSTS,      /* a lock that one more master has is not verified */
 	MUTANT_HEAL_SHORT,       /* an extension that was missed stays missed */
+	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
+	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
+	MUTANT_HEAL_SHORTENED,   /* a copy that took a SHORTEN takes over no later end */
 	MUTANT_HEAL_HASTY,       /* a master is active while it repairs a later lock */
 	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
@@ -169,11 +181,15 @@ enum mutant {
 	MUTANT_GATE_HASTY,    /* ... nor for the repairs after it */
 	MUTANT_CONFIG_VOLATILE, /* a promise about the next configuration is not written */
 	MUTANT_ABSTAINS_ON,     /* a master that has lost its file makes no empty change */
+	MUTANT_EMPTY_FINISHES,  /* an empty change finishes a step of a failed SETNODES */
+	MUTANT_NEWS_WAIT,       /* a node tells no epoch while its disk fails */
 	/* replicas, 2.9 */
 	MUTANT_COPY_GAP_IGNORED, /* every log goes on where another ended */
 	MUTANT_COPY_OLD,         /* answers to older questions count */
 	MUTANT_COPY_END_UNTOLD,  /* an end that a master takes over from others is not logged */
 	MUTANT_COPY_LEASE_ANEW,  /* a lease begins anew where it is copied */
+	MUTANT_COPY_CUT_OFF,     /* a master that is cut off keeps its replicas */
+	MUTANT_COPY_KEEPS_TURN,  /* a slot that changes too fast is copied again at once */
 	/* beside the first release, 2.5, 2.8 */
 	MUTANT_OLDER_CONFIRM, /* a CONFIRM of the first release is taken for a grant */
 	MUTANT_OLDER_VALUE,   /* a value that the first release left out of its report is empty */

@@ -12,7 +12,7 @@ import time
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 TABLE = os.path.join(HERE, "mutants.txt")
-PLACED = os.path.join(HERE, "place", "mutants.txt")
+OTHER_TABLES = [os.path.join(HERE, folder, "mutants.txt") for folder in ("place", "unit")]
 RULES = os.path.join(HERE, "mutant.h")
 BUILD = os.path.join(ROOT, "build-torture")
 EVENTS = 20000
@@ -20,8 +20,6 @@ EVENTS = 20000
 # that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
-# Neither random runs nor placed faults have found these. Appendix A of protocol.md names the unit tests that do.
-UNIT_TESTED = ("sync-promiseless", "learn-revives", "older-confirm", "release-refused", "note-stays")
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
 # This drill runs beside nodes of the first release.
@@ -172,8 +170,11 @@ def read_table():
 
 def found_elsewhere() -> set[str]:
     """Rules that need no seed: placed faults find them, or unit tests."""
-    with open(PLACED, encoding="utf-8") as f:
-        return {line.split()[0] for line in f if line.strip() and not line.startswith("#")} | set(UNIT_TESTED)
+    names: set[str] = set()
+    for table in OTHER_TABLES:
+        with open(table, encoding="utf-8") as f:
+            names |= {line.split()[0] for line in f if line.strip() and not line.startswith("#")}
+    return names
 
 
 def check(sim, names):

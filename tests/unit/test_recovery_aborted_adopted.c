@@ -66,7 +66,8 @@ static struct ballot adopt_and_note_abort(struct fixture *f, struct story *s)
 	/* It comes when master 1 has stopped waiting for the coordinator. */
 	struct ballot uid = {fixture_reply(f, tag)->token, f->node[OUTSIDER].cfg.cid};
 	s->abort_arrives = true;
-	fixture_msg(f, OUTSIDER, 1, (struct msg){.type = MSG_ABORT, .key = bytes_str("a"), .uid = uid});
+	fixture_msg(
+		f, OUTSIDER, 1, (struct msg){.type = MSG_ABORT, .key = bytes_str("a"), .uid = uid});
 	s->abort_arrives = false;
 	return uid;
 }
