@@ -152,7 +152,7 @@ enum mutant {
 	MUTANT_HEAL_SHORT,       /* an extension that was missed stays missed */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
 	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
-	MUTANT_HEAL_SHORTENED,   /* a copy that took a SHORTEN takes over no later end */
+	MUTANT_HEAL_SHORTENED,   /* a SHORTEN that only renews keeps later ends away, too */
 	MUTANT_HEAL_HASTY,       /* a master is active while it repairs a later lock */
 	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */

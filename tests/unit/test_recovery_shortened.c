@@ -64,6 +64,21 @@ static void test_comparison_keeps_a_lease_short(void **state)
 	is_free(f);
 }
 
+/* Master 3 misses the SHORTEN, and has the long end with the next write. Master 2 misses that. */
+static void test_comparison_takes_no_old_end_from_a_newer_write(void **state)
+{
+	(void)state;
+	struct fixture *f = held();
+	fixture_lose(f, 1, 3, MSG_PREPARE);
+	shorten(f);
+	fixture_let_go(f);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "V", "W")), OUT_OK);
+	fixture_let_go(f);
+	fixture_missed(f, 2);
+	is_free(f);
+}
+
 /* Only master 1 shortens the lease. Its holder hears UNKNOWN, and extends the older version at the
  * other two. Master 2 restarts, and hears what it would hear after a SHORTEN that master 3 has
  * missed: a new version that ends soon, and an old one that lasts. */
@@ -87,6 +102,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_comparison_keeps_a_lease_short),
+		cmocka_unit_test(test_comparison_takes_no_old_end_from_a_newer_write),
 		cmocka_unit_test(test_recovery_keeps_the_end_of_an_older_version),
 	};
 	return cmocka_run_group_tests_name("recovery_shortened", tests, NULL, NULL);

@@ -216,6 +216,24 @@ static void copy_that_took_a_shorten_does_not_run_out(void **state)
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 
+/* After such a renewal master 3 misses an EXTEND, and compares. */
+static void copy_that_took_a_shorten_takes_over_an_extension(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "holder", LONG_MS);
+	fixture_run_ms(f, 1000);
+	assert_true(renew(f, 1, OP_UPDATE, LONG_MS));
+	fixture_lose(f, 1, 3, MSG_EXTEND);
+	assert_true(renew(f, 1, OP_EXTEND, 2 * LONG_MS));
+	fixture_let_go(f);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, LONG_MS + 1000);
+	fixture_resync(f, 2);
+	assert_true(renew(f, 1, OP_EXTEND, LONG_MS));
+	fixture_free(f);
+}
+
 /* Master 3 gets no answer when it verifies. That of master 1 is kept, with a year remaining. */
 static bool forge_answer(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
@@ -262,6 +280,7 @@ int main(void)
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
 		cmocka_unit_test(copy_with_a_higher_promise_does_not_run_out),
 		cmocka_unit_test(copy_that_took_a_shorten_does_not_run_out),
+		cmocka_unit_test(copy_that_took_a_shorten_takes_over_an_extension),
 		cmocka_unit_test(verification_believes_no_lease_beyond_the_longest),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

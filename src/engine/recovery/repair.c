@@ -295,10 +295,9 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s)
 {
 	uint64_t end_ns = e->now.slow_ns + s->remaining_ns;
-	int order = version_cmp(s->vb, lease_vb(e, l));
-	bool is_current = order > 0 || (order == 0 && !(l->flags & LEASE_SHORTENED));
-	bool known =
-		is_current && !(s->flags & SYNC_HEARSAY) && s->remaining_ns <= remaining_max_ns(e);
+	bool known = !(l->flags & LEASE_SHORTENED) && !(s->flags & SYNC_HEARSAY) &&
+		     version_cmp(s->vb, lease_vb(e, l)) >= 0 &&
+		     s->remaining_ns <= remaining_max_ns(e);
 	if (known && end_ns > l->end_ns + e->attempt_ns / SAME_PARTS)
 		lease_take_end(e, l, end_ns);
 }
