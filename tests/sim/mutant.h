@@ -76,6 +76,7 @@ enum mutant {
 	MUTANT_UPDATE_SHORT,       /* its writers keep the lease for less than was promised */
 	MUTANT_UPDATE_STICKY,      /* sticky in spite of another's promise */
 	MUTANT_UPDATE_PUSHES,      /* only releases take turns for a ballot */
+	MUTANT_UPDATE_YIELDS,      /* an update gives way to strangers */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */
 	MUTANT_READ_MINORITY,      /* one copy is the value */

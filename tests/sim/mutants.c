@@ -64,6 +64,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_UPDATE_SHORT] = "update-short",
 	[MUTANT_UPDATE_STICKY] = "update-sticky",
 	[MUTANT_UPDATE_PUSHES] = "update-pushes",
+	[MUTANT_UPDATE_YIELDS] = "update-yields",
 	[MUTANT_STRANGER_WRITES] = "stranger-writes",
 	[MUTANT_READ_ANY_ABSENT] = "read-any-absent",
 	[MUTANT_READ_MINORITY] = "read-minority",

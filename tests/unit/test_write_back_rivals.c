@@ -55,7 +55,7 @@ static void measure_round_trips(struct fixture *f)
 	for (unsigned i = 0; i < 30; i++) {
 		for (unsigned id = 1; id <= MASTERS; id++)
 			(void)fixture_lock(f, id, keys[id - 1], "v", 4 * WAY_MS);
-		fixture_run_ms(f, 6 * WAY_MS);
+		fixture_run_ms(f, UINT64_C(6) * WAY_MS);
 	}
 }
 
@@ -80,11 +80,32 @@ static void extensions_take_turns(void **state)
 	fixture_free(f);
 }
 
+/* A stranger at the first master keeps releasing. */
+static void holder_that_writes_gives_way_to_no_stranger(void **state)
+{
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
+	move_apart(f);
+	measure_round_trips(f);
+	uint64_t write = 0, release = 0;
+	for (unsigned ms = 0; ms < 20000; ms++) {
+		if (release == 0 || fixture_result(f, release) != NULL)
+			release = fixture_release(f, 1, "k", "stranger");
+		if (write == 0 || fixture_result(f, write) != NULL) {
+			assert_true(write == 0 || fixture_is_ok(f, write));
+			write = fixture_update(f, MASTERS, "k", "held", "held");
+		}
+		fixture_run_ms(f, 1);
+	}
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stranger_finishes_no_write),
 		cmocka_unit_test(extensions_take_turns),
+		cmocka_unit_test(holder_that_writes_gives_way_to_no_stranger),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

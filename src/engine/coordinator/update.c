@@ -294,10 +294,11 @@ static bool comes_second(const struct engine *e, const struct op *op)
 }
 
 /* Rivals that need each other's promises refuse each other for as long as all keep coming back.
- * The second one stays away until the first has asked again, and has written or released. */
+ * The second one stays away until the first has asked again, and has written or released. An
+ * update does not: the first one may be a stranger that never stops. */
 static void retry_in_turn(struct engine *e, struct op *op)
 {
-	bool yields = comes_second(e, op);
+	bool yields = op->kind != OP_UPDATE && comes_second(e, op);
 	op_retry_later(e, op);
 	uint64_t due_ns = op->timer_ns + 4 * e->rtt_ns;
 	if (yields)
