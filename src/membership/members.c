@@ -66,6 +66,18 @@ static bool is_news_of_its_own(const struct members *m, const struct membership 
 		       !membership_same(&m->reg.accepted, config));
 }
 
+/* @config with the addresses that this node knows better. The proposer of an empty change has just
+ * lost its file, and a machine that has done so may be a new one. */
+static struct membership with_known_addrs(const struct members *m, const struct membership *config)
+{
+	struct membership ret =
+		plan_is_empty(&m->reg.committed, config) ? m->reg.committed : *config;
+	ret.epoch = config->epoch;
+	if (m->forgetful && m->peers[m->self].addr[0] != '\0')
+		(void)membership_move(&ret, m->self, m->peers[m->self].addr);
+	return ret;
+}
+
 /* Act by @config, which is committed; @mine: by a round of this node. */
 static void adopt(struct members *m, uint64_t now_ns, const struct membership *config, bool mine)
 {
@@ -83,7 +95,7 @@ static void adopt(struct members *m, uint64_t now_ns, const struct membership *c
 		for (unsigned node = 1; node < NODES; node++)
 			m->peers[node].slots_in_sync = 0;
 	/* Ballots are those of one change: all that was said about the last one is void. */
-	m->reg = (struct members_register){.committed = *config};
+	m->reg = (struct members_register){.committed = with_known_addrs(m, config)};
 	if (m->forgetful)
 		members_abstain(&m->reg);
 	m->dirty = true;

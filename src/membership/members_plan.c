@@ -275,8 +275,8 @@ static struct obstacle longer_lease_obstacle(const struct members *m)
 	return (struct obstacle){OBSTACLE_NONE, 0};
 }
 
-/* The first release accepts no empty change, and a node without a state file would forget it. The
- * first change of a cluster also makes all nodes dial the addresses that its proposer knows. */
+/* The first release accepts no empty change, and a node without a state file would forget it. After
+ * epoch 1 SETNODES no longer waits until the nodes agree about their addresses. */
 bool plan_allows_empty(const struct members *m)
 {
 	for (unsigned node = 1; node <= m->last_node; node++) {

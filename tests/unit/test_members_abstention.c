@@ -117,7 +117,7 @@ static void no_empty_change_beside_a_node_that_would_not_keep_it(void **state)
 	assert_int_equal(epoch_at(1), 2);
 }
 
-static void empty_change_spreads_no_disputed_address(void **state)
+static void no_empty_change_while_addresses_are_disputed(void **state)
 {
 	(void)state;
 	world(MASTERS, 0, MASTERS);
@@ -129,6 +129,34 @@ static void empty_change_spreads_no_disputed_address(void **state)
 	members_misnames(w.m[1], 2, false);
 	later(SEC);
 	assert_int_equal(epoch_at(1), 2);
+}
+
+static void empty_change_brings_no_old_address_back(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, MASTERS);
+	lose_file(1);
+	members_moved(w.m[2], w.now_ns, 3, "new:1");
+	link_to_all(1);
+	settle();
+	assert_int_equal(epoch_at(2), 2);
+	assert_string_equal(w.disk[2].committed.masters[2].addr, "new:1");
+}
+
+/* The others' configuration still has the address of the machine that was replaced. */
+static void master_without_its_file_keeps_its_new_address(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, MASTERS);
+	lose_file(2);
+	link_to_all(2);
+	settle();
+	lose_file(1);
+	members_link(w.m[1], w.now_ns, 1, true, "new:1");
+	link_to_all(1);
+	settle();
+	assert_int_equal(epoch_at(1), 3);
+	assert_string_equal(w.disk[1].committed.masters[0].addr, "new:1");
 }
 
 static void failed_setnodes_is_not_finished_unasked(void **state)
@@ -192,7 +220,9 @@ int main(void)
 		cmocka_unit_test(members_can_change_after_each_master_has_lost_its_file),
 		cmocka_unit_test(own_vote_does_not_count_for_the_empty_change),
 		cmocka_unit_test(no_empty_change_beside_a_node_that_would_not_keep_it),
-		cmocka_unit_test(empty_change_spreads_no_disputed_address),
+		cmocka_unit_test(no_empty_change_while_addresses_are_disputed),
+		cmocka_unit_test(empty_change_brings_no_old_address_back),
+		cmocka_unit_test(master_without_its_file_keeps_its_new_address),
 		cmocka_unit_test(failed_setnodes_is_not_finished_unasked),
 		cmocka_unit_test(empty_change_refuses_no_setnodes),
 		cmocka_unit_test(setnodes_takes_the_place_of_the_empty_change),
