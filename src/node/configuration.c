@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 
-enum { WRITES_PER_TURN = 16 };
+enum { WRITES_PER_TURN = 16, ABSTENTION_ATTEMPTS = 20 /* then the log warns of it */ };
 
 _Static_assert(sizeof((struct mail_setnodes_done){0}.error) == MEMBERS_ERROR_MAX_BYTES, "fits");
 _Static_assert(sizeof((struct mail_setnodes_done){0}.steps) ==
@@ -106,6 +106,25 @@ static void log_stuck(const struct membership *m, const struct members_register 
 		(unsigned long long)m->epoch);
 }
 
+/* This master has no vote in the next change of the members. It ends that by itself, if it can. */
+static void log_abstention(struct node *n, const struct clocks *now)
+{
+	const struct members_register *reg = &n->state.reg;
+	bool master = membership_role(&reg->committed, n->self.node) == ROLE_MASTER;
+	if (!master || reg->promised.n != BALLOT_MAX) {
+		if (master && n->abstention_warn_at != 0)
+			log_info("this master takes part in changes of the members again");
+		n->abstention_warn_at = 0;
+	} else if (n->abstention_warn_at == 0) {
+		n->abstention_warn_at = now->mclk + MS * ABSTENTION_ATTEMPTS * n->cfg.attempt_ms;
+	} else if (now->mclk >= n->abstention_warn_at) {
+		log_warn("this master started without its present state file, and still takes no "
+			 "part in the next change of the members: make one while all masters are "
+			 "there, for example add a replica and remove it");
+		n->abstention_warn_at = UINT64_MAX;
+	}
+}
+
 /* ---- another configuration ---- */
 
 static void adopt(struct node *n, const struct members_register *reg, const struct clocks *now)
@@ -118,9 +137,6 @@ static void adopt(struct node *n, const struct members_register *reg, const stru
 	n->config_at = now->mclk;
 	configuration_log(m, "is in force");
 	log_roles(&was, m);
-	if (m->epoch == was.epoch + 1 && membership_same(m, &was))
-		log_info("the members are the same: a master that had lost its state file takes "
-			 "part in their changes again");
 	if (membership_role(m, n->self.node) == ROLE_MASTER)
 		log_stuck(m, reg);
 	if (m->max_lease_ms > n->cfg.max_lease_ms)
@@ -410,6 +426,7 @@ void configuration_serve(struct node *n, const struct clocks *now)
 		members_written(n->members, now->mclk);
 		adopt(n, &reg, now);
 	}
+	log_abstention(n, now);
 	adopt_addresses(n);
 	send_messages(n);
 	tell_settled(n);

@@ -58,8 +58,10 @@ bool durable_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
 
 bool durable_register(struct node *n, const struct members_register *reg, uint64_t now_mclk)
 {
-	if (!n->has_file)
+	if (!n->has_file) {
+		n->state.reg = *reg;
 		return true;
+	}
 	struct state s = n->state;
 	s.reg = *reg;
 	return write_state(n, &s, now_mclk);

@@ -179,6 +179,7 @@ struct node {
 	/* configuration.c */
 	struct members *members;
 	bool forgetful;
+	uint64_t abstention_warn_at; /* mclk; 0: this node is no master that abstains */
 	uint64_t config_at;          /* mclk; when self.config came into force here */
 	uint64_t moved[THREADS_MAX]; /* epoch that a shard acts by */
 	uint64_t moved_told, synced_told;

@@ -230,15 +230,32 @@ class PassedOver(TestCase):
 
 
 class Lost(Case):
-    def test_a_dead_master_can_be_removed_after_disks_were_replaced(self):
+    TAKES_PART = "takes part in changes of the members again"
+
+    def replace_disk(self, node: harness.Node) -> None:
+        node.kill()
+        os.unlink(state_path(node))
+        node.start(new_cluster=False)
+
+    def test_the_log_tells_of_a_master_that_still_abstains(self) -> None:
+        """It learns of an earlier empty change, which does not end its own abstention."""
+        _, two, three = self.cluster.nodes
+        self.replace_disk(three)
+        eventually(lambda: self.TAKES_PART in three.log(), "an empty change")
+        self.cluster.wait_active()
+        self.cluster[1].kill()
+        self.replace_disk(two)
+        eventually(lambda: "still takes no part in the next change" in two.log(), "a warning")
+        self.assertIn("configuration 2 is in force", two.log())
+        self.assertNotIn(self.TAKES_PART, two.log())
+
+    def test_a_dead_master_can_be_removed_after_disks_were_replaced(self) -> None:
         """A master without its file abstains from one change. Two that do would stop all changes."""
         one, two, three = self.cluster.nodes
         for node in (three, two):
-            node.kill()
-            os.unlink(state_path(node))
-            node.start(new_cluster=False)
+            self.replace_disk(node)
             self.cluster.wait_active()
-            eventually(lambda node=node: "takes part in their changes again" in node.log(), "an empty change")
+            eventually(lambda node=node: self.TAKES_PART in node.log(), "an empty change")
         one.kill()
         self.assertEqual(self.cluster.set_nodes((2, 3), by=two), b"OK")
         self.cluster.close()
