@@ -62,5 +62,18 @@ static inline uint64_t get_u64(const uint8_t *p)
 	return v;
 }
 
+/* True if both are equal, and 8 to 32 bytes long as most keys are. It makes no call: words from
+ * both ends cover all bytes. */
+static inline bool bytes_eq_usual(struct bytes a, struct bytes b)
+{
+	size_t n = a.len;
+	if (n != b.len || n < 8 || n > 32)
+		return false;
+	if (get_u64(a.p) != get_u64(b.p) || get_u64(a.p + n - 8) != get_u64(b.p + n - 8))
+		return false;
+	return n <= 16 || (get_u64(a.p + 8) == get_u64(b.p + 8) &&
+				  get_u64(a.p + n - 16) == get_u64(b.p + n - 16));
+}
+
 /* The wire and the state file are little-endian; so is every machine this builds for. */
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "little-endian machines only");

@@ -12,6 +12,7 @@ peers_world = files('peers_world.c', '../../src/transport/peers.c', '../../src/t
     '../../src/mail/inlet.c')
 unit_tests = [
     ['buf', files('test_buf.c'), [base_dep]],
+    ['bytes', files('test_bytes.c'), [base_dep]],
     ['log', files('test_log.c'), [base_dep]],
     ['address', files('test_address.c'), [liblocker_inside_dep]],
     ['script_plan', files('test_script_plan.c'), [shard_dep]],

@@ -7,6 +7,8 @@
  * believed at all is granted with a validity of nothing. */
 static inline uint64_t lease_window_ns(const struct engine *e, const struct op *op)
 {
+	if (op->ttl_ms > 2 * e->cfg.attempt_ms) /* at any drift its holder believes for longer */
+		return e->attempt_ns;
 	uint64_t belief_ns = lease_holder_ns(e, op->ttl_ms * NS_PER_MS);
 	return belief_ns == 0 || belief_ns > e->attempt_ns ? e->attempt_ns : belief_ns;
 }

@@ -84,7 +84,8 @@ static inline void map_prefetch(const struct map *m, uint64_t hash)
 
 /* First slot with this hash, or NULL; map_next() goes on from a slot found. The pointer is valid
  * until the next insert or erase; its value may be overwritten in place. */
-static inline struct map_slot *map_find(const struct map *m, uint64_t hash)
+static inline __attribute__((always_inline)) struct map_slot *map_find(
+	const struct map *m, uint64_t hash)
 {
 	return map_probe(map_segment(m, hash), map_home(hash), map_stored_hash(hash));
 }

@@ -162,12 +162,14 @@ enum {
 	ROUND_MASK = 0x7fffffff /* the top bit of `req` marks probes */
 };
 
+/* From a table in a word: popcount is a call into libgcc on the oldest x86-64. */
 static inline unsigned count_bits(uint16_t mask)
 {
+	const uint64_t of_nibble = UINT64_C(0x4332322132212110);
 	unsigned n = 0;
-	for (; mask != 0; mask &= (uint16_t)(mask - 1))
-		n++; /* few bits; popcount is a call into libgcc on the oldest x86-64 */
-	return n;
+	for (; mask > 15; mask >>= 4)
+		n += of_nibble >> 4 * (mask & 15) & 15;
+	return n + (of_nibble >> 4 * mask & 15);
 }
 
 /* This node is to stop, and has links to a majority of masters without itself. */

@@ -7,14 +7,6 @@ static size_t block_bytes(const struct lease *l)
 	return sizeof *l + l->key_bytes + l->value_bytes;
 }
 
-static struct map_slot *find_slot(const struct engine *e, uint64_t hash, struct bytes key)
-{
-	struct map_slot *s = map_find(&e->table.leases, hash);
-	while (s != NULL && !bytes_eq(lease_key(lease_at(e, (uint32_t)s->value)), key))
-		s = map_next(&e->table.leases, hash, s);
-	return s;
-}
-
 /* Of an entry known to be there: no key is compared. */
 static struct map_slot *slot_of_ref(const struct engine *e, uint64_t hash, uint32_t ref)
 {
@@ -25,9 +17,12 @@ static struct map_slot *slot_of_ref(const struct engine *e, uint64_t hash, uint3
 	return s;
 }
 
-uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key)
+/* lease_find() from @s on. Not inlined: its calls would make the usual case save registers. */
+__attribute__((noinline)) static uint32_t find_from(
+	struct engine *e, uint64_t hash, struct bytes key, const struct map_slot *s)
 {
-	struct map_slot *s = find_slot(e, hash, key);
+	while (s != NULL && !bytes_eq(lease_key(lease_at(e, (uint32_t)s->value)), key))
+		s = map_next(&e->table.leases, hash, s);
 	if (s == NULL)
 		return 0;
 	uint32_t ref = (uint32_t)s->value;
@@ -39,6 +34,17 @@ uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key)
 	e->stats.expired += lease_is_live(l);
 	lease_end(e, hash, ref);
 	return 0;
+}
+
+uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key)
+{
+	const struct map_slot *s = map_find(&e->table.leases, hash);
+	if (s == NULL)
+		return 0;
+	const struct lease *l = lease_at(e, (uint32_t)s->value);
+	if (e->now.slow_ns < l->end_ns && bytes_eq_usual(lease_key(l), key))
+		return (uint32_t)s->value;
+	return find_from(e, hash, key, s);
 }
 
 struct lease *lease_shown(struct engine *e, uint64_t hash, struct bytes key)
