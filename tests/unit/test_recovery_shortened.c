@@ -79,6 +79,23 @@ static void test_comparison_takes_no_old_end_from_a_newer_write(void **state)
 	is_free(f);
 }
 
+/* The same, where master 2 has missed the long EXTEND: the SHORTEN makes its own end later. */
+static void test_comparison_takes_no_end_that_a_shorten_has_undone(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(3, 3, many_slots);
+	fixture_lock_ok(f, 1, "k", "V", SHORT_MS);
+	fixture_run_ms(f, 100);
+	fixture_lose(f, 1, 2, MSG_EXTEND);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 1, "k", "V", LEASE_MS)), OUT_OK);
+	fixture_lose(f, 1, 3, MSG_PREPARE);
+	shorten(f);
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "V", "W")), OUT_OK);
+	fixture_missed(f, 2);
+	is_free(f);
+}
+
 /* Only master 1 shortens the lease. Its holder hears UNKNOWN, and extends the older version at the
  * other two. Master 2 restarts, and hears what it would hear after a SHORTEN that master 3 has
  * missed: a new version that ends soon, and an old one that lasts. */
@@ -103,6 +120,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_comparison_keeps_a_lease_short),
 		cmocka_unit_test(test_comparison_takes_no_old_end_from_a_newer_write),
+		cmocka_unit_test(test_comparison_takes_no_end_that_a_shorten_has_undone),
 		cmocka_unit_test(test_recovery_keeps_the_end_of_an_older_version),
 	};
 	return cmocka_run_group_tests_name("recovery_shortened", tests, NULL, NULL);

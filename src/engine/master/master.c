@@ -379,7 +379,7 @@ static bool on_accept(
 	side->vb = side->pb = m->b;
 	side->last_op = m->op_id;
 	bool shortens = may_shorten(l, m, witness);
-	if (shortens && l->end_ns > e->now.slow_ns + (m->lease_ms + 1) * NS_PER_MS)
+	if (shortens && m->remaining_ns > (m->lease_ms + 1) * NS_PER_MS)
 		l->flags |= LEASE_SHORTENED; /* most writes with SHORTEN only renew */
 	if (shortens)
 		l->end_ns = e->now.slow_ns;
