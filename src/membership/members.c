@@ -67,14 +67,18 @@ static bool is_news_of_its_own(const struct members *m, const struct membership 
 }
 
 /* @config with the addresses that this node knows better. The proposer of an empty change has just
- * lost its file, and a machine that has done so may be a new one. */
+ * lost its file. A node that has done so knows only its own address, which may be a new one. */
 static struct membership with_known_addrs(const struct members *m, const struct membership *config)
 {
-	struct membership ret =
-		plan_is_empty(&m->reg.committed, config) ? m->reg.committed : *config;
-	ret.epoch = config->epoch;
-	if (m->forgetful && m->peers[m->self].addr[0] != '\0')
-		(void)membership_move(&ret, m->self, m->peers[m->self].addr);
+	struct membership ret = *config;
+	const struct member *listed = membership_find(config, m->self);
+	const char *own = m->peers[m->self].addr;
+	if (!m->forgetful && plan_is_empty(&m->reg.committed, config)) {
+		ret = m->reg.committed;
+		ret.epoch = config->epoch;
+	} else if (m->forgetful && listed != NULL && member_addr_may_replace(own, listed->addr)) {
+		(void)membership_move(&ret, m->self, own);
+	}
 	return ret;
 }
 

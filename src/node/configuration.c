@@ -119,8 +119,9 @@ static void log_abstention(struct node *n, const struct clocks *now)
 		n->abstention_warn_at = now->mclk + MS * ABSTENTION_ATTEMPTS * n->cfg.attempt_ms;
 	} else if (now->mclk >= n->abstention_warn_at) {
 		log_warn("this master started without its present state file, and still takes no "
-			 "part in the next change of the members: make one while all masters are "
-			 "there, for example add a replica and remove it");
+			 "part in the next change of the members. If a majority of the masters has "
+			 "kept its files, make one while all are there: for example add a replica "
+			 "and remove it");
 		n->abstention_warn_at = UINT64_MAX;
 	}
 }

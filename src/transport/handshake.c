@@ -239,17 +239,10 @@ bool handshake_moved(const struct identity *self, const struct hello *theirs, co
 	return m != NULL && addr[0] != '\0' && strcmp(m->addr, addr) != 0;
 }
 
-static bool is_local(const char *addr)
-{
-	return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "localhost:", 10) == 0 ||
-	       strncmp(addr, "[::1]:", 6) == 0;
-}
-
 bool handshake_may_move(
 	const struct identity *self, const struct hello *theirs, const char *addr, const char *seen)
 {
-	return handshake_moved(self, theirs, addr) && !member_addr_wildcard(addr) &&
-	       (!is_local(addr) || is_local(seen));
+	return handshake_moved(self, theirs, addr) && member_addr_may_replace(addr, seen);
 }
 
 uint8_t handshake_misnamed(const struct identity *self, const struct hello *theirs)

@@ -101,6 +101,17 @@ bool member_addr_wildcard(const char *addr)
 	return false;
 }
 
+static bool is_local(const char *addr)
+{
+	return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "localhost:", 10) == 0 ||
+	       strncmp(addr, "[::1]:", 6) == 0;
+}
+
+bool member_addr_may_replace(const char *addr, const char *known)
+{
+	return !member_addr_wildcard(addr) && (!is_local(addr) || is_local(known));
+}
+
 /* ---- changes ---- */
 
 static void list_insert(struct member *list, uint8_t *n, const struct member *member)

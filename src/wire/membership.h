@@ -49,6 +49,8 @@ bool member_addr_valid(struct bytes addr);
 /* Is the host of "HOST:PORT" one that names all addresses of a machine and can be dialled by
  * nobody? */
 bool member_addr_wildcard(const char *addr);
+/* Can whoever reaches a node at @known dial @addr? No wildcard, and loopback only for loopback. */
+bool member_addr_may_replace(const char *addr, const char *known);
 
 enum role membership_role(const struct membership *m, uint8_t node);
 /* Since when it is a master; 0: the first epoch, or it is none. */

@@ -143,20 +143,35 @@ static void empty_change_brings_no_old_address_back(void **state)
 	assert_string_equal(w.disk[2].committed.masters[2].addr, "new:1");
 }
 
-/* The others' configuration still has the address of the machine that was replaced. */
-static void master_without_its_file_keeps_its_new_address(void **state)
+/* Master 1 loses its file at epoch 2, and says that it is at @own_addr. Where does it list itself?
+ */
+static const char *listed_after_a_lost_file(const char *own_addr)
 {
-	(void)state;
 	world(MASTERS, 0, MASTERS);
 	lose_file(2);
 	link_to_all(2);
 	settle();
 	lose_file(1);
-	members_link(w.m[1], w.now_ns, 1, true, "new:1");
+	members_link(w.m[1], w.now_ns, 1, true, own_addr);
 	link_to_all(1);
 	settle();
 	assert_int_equal(epoch_at(1), 3);
-	assert_string_equal(w.disk[1].committed.masters[0].addr, "new:1");
+	return w.disk[1].committed.masters[0].addr;
+}
+
+/* The others' configuration still has the address of the machine that was replaced. */
+static void master_without_its_file_keeps_its_new_address(void **state)
+{
+	(void)state;
+	assert_string_equal(listed_after_a_lost_file("new:1"), "new:1");
+}
+
+/* Danger: its next SETNODES makes all nodes dial their own machine. */
+static void master_keeps_no_address_that_others_cannot_dial(void **state)
+{
+	(void)state;
+	assert_string_equal(listed_after_a_lost_file("0.0.0.0:1"), "h1:7000");
+	assert_string_equal(listed_after_a_lost_file("localhost:1"), "h1:7000");
 }
 
 static void failed_setnodes_is_not_finished_unasked(void **state)
@@ -223,6 +238,7 @@ int main(void)
 		cmocka_unit_test(no_empty_change_while_addresses_are_disputed),
 		cmocka_unit_test(empty_change_brings_no_old_address_back),
 		cmocka_unit_test(master_without_its_file_keeps_its_new_address),
+		cmocka_unit_test(master_keeps_no_address_that_others_cannot_dial),
 		cmocka_unit_test(failed_setnodes_is_not_finished_unasked),
 		cmocka_unit_test(empty_change_refuses_no_setnodes),
 		cmocka_unit_test(setnodes_takes_the_place_of_the_empty_change),
