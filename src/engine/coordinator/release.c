@@ -325,10 +325,16 @@ static unsigned count_later_locks(const struct engine *e, const struct op *op)
 
 void release_answered(struct engine *e, struct op *op)
 {
-	unsigned sealed = round_count(e, op, VERDICT_ACK), acks = sealed - count_later_locks(e, op);
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (op->verdicts[i] == VERDICT_ACK && (op->flags[i] & MSG_WAS_LIVE))
+	unsigned sealed = 0;
+	for (unsigned left = op->answered; left != 0; left &= left - 1) {
+		unsigned i = (unsigned)__builtin_ctz(left);
+		if (op->verdicts[i] != VERDICT_ACK)
+			continue;
+		sealed++;
+		if (op->flags[i] & MSG_WAS_LIVE)
 			op->removed |= (uint16_t)(1u << i);
+	}
+	unsigned acks = sealed - count_later_locks(e, op);
 	if (acks >= e->masters.majority && round_in_window(e, op)) {
 		/* The round before, cut off, may have been the one that removed it. */
 		if (op->voided && op->removed == 0)
