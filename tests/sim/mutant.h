@@ -77,6 +77,8 @@ enum mutant {
 	MUTANT_UPDATE_STICKY,      /* sticky in spite of another's promise */
 	MUTANT_UPDATE_PUSHES,      /* only releases take turns for a ballot */
 	MUTANT_UPDATE_YIELDS,      /* an update gives way to strangers */
+	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
+	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */
 	MUTANT_READ_MINORITY,      /* one copy is the value */

@@ -100,11 +100,49 @@ static void holder_that_writes_gives_way_to_no_stranger(void **state)
 	fixture_free(f);
 }
 
+/* Master 2 has missed a write. The answer of master 3, which has not, comes 60 ms after its own. */
+static void far_answer_is_awaited_before_a_write(void **state)
+{
+	unsigned prepares = 0;
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "held")), OUT_OK);
+	fixture_let_go(f);
+	move_apart(f);
+	measure_round_trips(f);
+	f->way_ms[3][1] += 60;
+	f->lose = count_prepares;
+	f->lose_arg = &prepares;
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "held", TTL_MS)), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_read(f, 1, "k", true)), OUT_OK);
+	assert_int_equal(prepares, 0);
+	fixture_free(f);
+}
+
+/* Danger: the same wait for a master that is silent leaves a short lease no time for the write. */
+static void short_lease_waits_for_no_silent_master(void **state)
+{
+	enum { SHORT_MS = 300 };
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	move_apart(f);
+	measure_round_trips(f);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "held", SHORT_MS)), OUT_OK);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "held")), OUT_OK);
+	fixture_let_go(f);
+	fixture_cut(f, 1, 3, true);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "held", SHORT_MS)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stranger_finishes_no_write),
 		cmocka_unit_test(extensions_take_turns),
+		cmocka_unit_test(short_lease_waits_for_no_silent_master),
+		cmocka_unit_test(far_answer_is_awaited_before_a_write),
 		cmocka_unit_test(holder_that_writes_gives_way_to_no_stranger),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -110,7 +110,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 	else if (!all_in && mismatch > 0 && !stranger)
 		return; /* the rest decides whether there is something to heal */
 	else if (!all_in && stranger && is_half_written(e, op, uid, acks))
-		round_wait(e, op);
+		round_wait_unprepared(e, op, lease_window_ns(e, op));
 	else if (!nowhere && is_half_written(e, op, uid, acks))
 		finish_write(e, op);
 	else if (absent + other - unsure >= enough)
@@ -156,7 +156,8 @@ void extend_answered(struct engine *e, struct op *op)
 	} else if (same + round_outstanding(op) < e->masters.majority) {
 		not_extended(e, op, uid, acks);
 	} else if (acks >= e->masters.majority) {
-		round_wait(e, op); /* the others may settle which version it is */
+		/* The others may settle which version it is. */
+		round_wait_unprepared(e, op, lease_window_ns(e, op));
 	}
 }
 

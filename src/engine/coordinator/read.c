@@ -173,7 +173,7 @@ void read_answered(struct engine *e, struct op *op)
 	} else if (round_outstanding(op) == 0) {
 		undecided(e, op);
 	} else if (told >= e->masters.majority) {
-		round_wait(e, op); /* the rest may settle it */
+		round_wait_unprepared(e, op, e->attempt_ns); /* the rest may settle it */
 	}
 }
 

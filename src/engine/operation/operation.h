@@ -87,6 +87,9 @@ void round_answer(struct engine *e, unsigned from_index, const struct msg *m);
 void round_wait_for(struct engine *e, struct op *op, uint64_t ns);
 /* The same for two round trips. */
 void round_wait(struct engine *e, struct op *op);
+/* The same for a round that has no promises to lose: it may last for half of @window_ns. Without
+ * the last answers it would begin a write that they may make needless. */
+void round_wait_unprepared(struct engine *e, struct op *op, uint64_t window_ns);
 /* True: fewer than a majority are linked, but the masters changed a moment ago, so the operation
  * tries again later. */
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask);

@@ -37,6 +37,19 @@ void round_wait(struct engine *e, struct op *op)
 	round_wait_for(e, op, 2 * e->rtt_ns);
 }
 
+/* The estimate of a round trip may be too long after a pause, so the time of this round bounds it.
+ */
+void round_wait_unprepared(struct engine *e, struct op *op, uint64_t window_ns)
+{
+	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
+	uint64_t due_ns = e->now.fast_ns + 2 * (took_ns < e->rtt_ns ? took_ns : e->rtt_ns);
+	uint64_t last_ns = op->t0_ns + window_ns / 2;
+	due_ns = due_ns < last_ns ? due_ns : last_ns;
+	round_wait(e, op);
+	if (due_ns > op->timer_ns && due_ns < op->deadline_ns)
+		op_timer(e, op, due_ns);
+}
+
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
 {
 	if (count_bits(mask) >= e->masters.majority)
