@@ -587,6 +587,21 @@ static void last_set(struct sim *s)
 	}
 }
 
+/* While operators keep changing the members, their changes end each abstention. So in the runs in
+ * which nobody has lost its file yet, one of three masters or more does so when all is calm. */
+static void lose_a_file_at_last(struct sim *s)
+{
+	const struct membership *c = newest(s);
+	if (s->forgot != 0 || c->n_masters < 3)
+		return;
+	s->forgets = c->masters[below(s, c->n_masters)].id;
+	for (unsigned id = s->forgets; s->forgets != 0;) {
+		node_crash(s, id);
+		heal(s);
+		run_for(s, 3000);
+	}
+}
+
 /* Unless the others are too few, or one of them has accepted a step of a SETNODES. */
 static void judge_abstention(struct sim *s)
 {
@@ -612,6 +627,7 @@ static void run_seed(struct sim *s, uint64_t seed)
 		run_for(s, 100);
 	JUDGE(s, !anybody_waits(s));
 	run_for(s, 3000);
+	lose_a_file_at_last(s);
 	judge_abstention(s);
 	last_set(s);
 	sim_end(s);
