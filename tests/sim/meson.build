@@ -97,6 +97,8 @@ if has_first
 endif
 # The rules that placed faults find when they are broken.
 test('place_mutants', place, args: ['--table', files('place/mutants.txt')], suite: 'place', timeout: 600)
+# The records of the searches that take hours.
+test('sittings', find_program('python3'), args: ['-B', files('long/test_sittings.py')], suite: 'sim')
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.
 spread = executable('spread', 'spread/main.c', 'spread/costs.c', 'spread/places.c',
     dependencies: [fixture, engine_dep, wire_dep, base_dep], include_directories: [inc, include_directories('..')])

@@ -1,0 +1,67 @@
+"""A record says that a part has passed only if it has, and with the present sources."""
+import contextlib
+import io
+import pathlib
+import sys
+import tempfile
+import unittest
+
+import sittings
+
+PASSES = "print('7 runs')"
+
+
+class Sittings(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.path = self.folder / "record.txt"
+        self.output = io.StringIO()
+
+    def sit(self, programs: dict[str, str], sources: str = "a", minutes: float = 1) -> int:
+        record = sittings.Record(self.path, "test", sources, "name")
+        parts = [sittings.Part(record, name, (sys.executable, "-c", program), r"(\d+) runs")
+                 for name, program in programs.items()]
+        with contextlib.redirect_stdout(self.output):
+            return sittings.sit(parts, minutes, 1)
+
+    def noted(self) -> list[str]:
+        """Each row without its seconds."""
+        rows = self.path.read_text(encoding="utf-8").splitlines()[1:] if self.path.exists() else []
+        return [row.rsplit(" ", 1)[0] for row in rows]
+
+    def test_later_sitting_runs_only_what_is_left(self) -> None:
+        self.assertEqual(self.sit({"part 1/2": PASSES}), sittings.PASSED)
+        self.assertEqual(self.sit({"part 1/2": "exit(2)", "part 1": PASSES}), sittings.PASSED)
+        self.assertEqual(self.noted(), ["part 1/2 7", "part 1 7"])
+
+    def test_other_sources_begin_anew(self) -> None:
+        self.sit({"one": PASSES, "two": PASSES})
+        self.assertEqual(self.sit({"one": PASSES, "two": "exit(2)"}, sources="b"), sittings.VIOLATION)
+        self.assertEqual(self.noted(), ["one 7"])
+
+    def test_violation_crash_and_silence_are_failures(self) -> None:
+        for program in (f"{PASSES}; exit(2)", "import os; os.kill(os.getpid(), 9)", "pass"):
+            with self.subTest(program):
+                self.assertEqual(self.sit({"one": program}), sittings.VIOLATION)
+                self.assertEqual(self.noted(), [])
+                self.assertIn(program, self.output.getvalue())
+
+    def test_part_that_is_stopped_is_left(self) -> None:
+        self.assertEqual(self.sit({"one": "import os; os.kill(os.getpid(), 15)"}), sittings.PARTS_LEFT)
+        self.assertEqual(self.noted(), [])
+
+    def test_no_part_begins_after_the_time(self) -> None:
+        self.assertEqual(self.sit({"one": PASSES}, minutes=0), sittings.PARTS_LEFT)
+        self.assertEqual(self.noted(), [])
+
+    def test_digest_follows_each_source_and_no_page(self) -> None:
+        digests = []
+        for name, text in (("a.c", "1"), ("a.c", "2"), ("b.h", ""), ("README.md", "")):
+            (self.folder / name).write_text(text, encoding="utf-8")
+            digests.append(sittings.digest(["*.[ch]"], self.folder))
+        self.assertEqual(len(set(digests)), 3)
+        self.assertEqual(digests[2], digests[3])
+
+
+if __name__ == "__main__":
+    unittest.main()
