@@ -441,6 +441,20 @@ void fixture_link(struct fixture *f, unsigned a, unsigned b, bool up)
 	step(f, b, &(struct event){.type = EV_LINK, .link = {(uint8_t)a, up}});
 }
 
+void fixture_move_apart(struct fixture *f, unsigned way_ms)
+{
+	for (unsigned from = 1; from <= f->n; from++)
+		for (unsigned to = 1; to <= f->n; to++)
+			f->way_ms[from][to] = way_ms;
+	for (unsigned i = 0; i < 30; i++) {
+		for (unsigned id = 1; id <= f->n; id++) {
+			const char key[] = {(char)('0' + id), '\0'};
+			(void)fixture_lock(f, id, key, "v", 4 * way_ms);
+		}
+		fixture_run_ms(f, UINT64_C(6) * way_ms);
+	}
+}
+
 void fixture_pause(struct fixture *f, unsigned id, bool paused)
 {
 	f->node[id].paused = paused;

@@ -130,6 +130,8 @@ void fixture_missed(struct fixture *f, unsigned id);
 void fixture_cut(struct fixture *f, unsigned a, unsigned b, bool cut);
 void fixture_link(struct fixture *f, unsigned a, unsigned b, bool up);
 void fixture_pause(struct fixture *f, unsigned id, bool paused);
+/* Each message takes @way_ms from now on, and all nodes measure that by locks of other keys. */
+void fixture_move_apart(struct fixture *f, unsigned way_ms);
 
 /* Lose requests (or the replies to requests) of a type between two nodes; 0: any. */
 void fixture_lose(struct fixture *f, unsigned from, unsigned to, enum msg_type type);

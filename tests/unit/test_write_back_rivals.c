@@ -10,13 +10,6 @@
 
 enum { MASTERS = 3, WAY_MS = 40, TTL_MS = 60000 };
 
-static void move_apart(struct fixture *f)
-{
-	for (unsigned from = 1; from <= MASTERS; from++)
-		for (unsigned to = 1; to <= MASTERS; to++)
-			f->way_ms[from][to] = WAY_MS;
-}
-
 /* Each master has another version of the value "held". */
 static void scatter_versions(struct fixture *f)
 {
@@ -48,25 +41,13 @@ static void stranger_finishes_no_write(void **state)
 	fixture_free(f);
 }
 
-/* Round trips are measured by granted locks. */
-static void measure_round_trips(struct fixture *f)
-{
-	static const char *const keys[] = {"1", "2", "3"};
-	for (unsigned i = 0; i < 30; i++) {
-		for (unsigned id = 1; id <= MASTERS; id++)
-			(void)fixture_lock(f, id, keys[id - 1], "v", 4 * WAY_MS);
-		fixture_run_ms(f, UINT64_C(6) * WAY_MS);
-	}
-}
-
 /* Clients share the lock, and each extends it again as soon as it has an answer. */
 static void extensions_take_turns(void **state)
 {
 	enum { CLIENTS = 2 * MASTERS };
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
 	scatter_versions(f);
-	move_apart(f);
-	measure_round_trips(f);
+	fixture_move_apart(f, WAY_MS);
 	uint64_t tags[CLIENTS] = {0};
 	for (unsigned ms = 0; ms < 4000; ms++) {
 		for (unsigned i = 0; i < CLIENTS && i * WAY_MS / 4 <= ms; i++) {
@@ -85,8 +66,7 @@ static void holder_that_writes_gives_way_to_no_stranger(void **state)
 {
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
-	move_apart(f);
-	measure_round_trips(f);
+	fixture_move_apart(f, WAY_MS);
 	uint64_t write = 0, release = 0;
 	for (unsigned ms = 0; ms < 20000; ms++) {
 		if (release == 0 || fixture_result(f, release) != NULL)
@@ -109,8 +89,7 @@ static void far_answer_is_awaited_before_a_write(void **state)
 	fixture_lose(f, 1, 2, MSG_ACCEPT);
 	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "held")), OUT_OK);
 	fixture_let_go(f);
-	move_apart(f);
-	measure_round_trips(f);
+	fixture_move_apart(f, WAY_MS);
 	f->way_ms[3][1] += 60;
 	f->lose = count_prepares;
 	f->lose_arg = &prepares;
@@ -125,8 +104,7 @@ static void short_lease_waits_for_no_silent_master(void **state)
 {
 	enum { SHORT_MS = 300 };
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
-	move_apart(f);
-	measure_round_trips(f);
+	fixture_move_apart(f, WAY_MS);
 	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "held", SHORT_MS)), OUT_OK);
 	fixture_lose(f, 1, 2, MSG_ACCEPT);
 	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "held")), OUT_OK);
