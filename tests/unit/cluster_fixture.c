@@ -549,6 +549,16 @@ void fixture_msg(struct fixture *f, unsigned from, unsigned to, struct msg m)
 	fixture_settle(f);
 }
 
+void fixture_promise_to_rival(struct fixture *f, unsigned id, const char *key)
+{
+	enum { AHEAD_N = 100, RIVAL_CID = 77 };
+	const uint64_t until_2020_us = UINT64_C(1577836800000000);
+	struct version b = {
+		.n = f->wall_us - until_2020_us + f->now_ns / 1000 + AHEAD_N, .cid = RIVAL_CID};
+	fixture_msg(f, id % f->n + 1, id,
+		(struct msg){.type = MSG_PREPARE, .key = bytes_str(key), .b = b});
+}
+
 struct engine_stats fixture_stats(const struct fixture *f, unsigned id)
 {
 	struct engine_stats s;

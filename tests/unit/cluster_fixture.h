@@ -151,6 +151,8 @@ void fixture_end_wait(struct fixture *f, unsigned id, uint64_t tag);
 void fixture_taken(struct fixture *f, unsigned id, uint64_t tag);
 /* A message out of nowhere. */
 void fixture_msg(struct fixture *f, unsigned from, unsigned to, struct msg m);
+/* Master @id promises a ballot to a rival, who never writes. */
+void fixture_promise_to_rival(struct fixture *f, unsigned id, const char *key);
 struct engine_stats fixture_stats(const struct fixture *f, unsigned id);
 
 /* Begin an operation at a node; returns its tag. */

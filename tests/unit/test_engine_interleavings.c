@@ -66,9 +66,8 @@ static void test_release_refused_late_leaves_no_copy_behind(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_ok(f, 1, "k", "V", 30000);
-	fixture_lose(f, 3, 0, MSG_PREPARE);
+	fixture_promise_to_rival(f, 3, "k");
 	fixture_delay_reply(f, 3, 1, MSG_RELEASE);
-	(void)fixture_update(f, 3, "k", "wrong", "z");
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "V")), OUT_OK);
 	fixture_let_go(f);
 	fixture_run_ms(f, 2100);
@@ -252,11 +251,8 @@ static void test_release_is_not_given_up_while_it_can_land(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(5, NULL);
 	fixture_lock_ok(f, 1, "k", "V", 3000);
-	fixture_lose(f, 2, 1, MSG_PREPARE);
-	fixture_lose(f, 2, 5, MSG_PREPARE);
-	/* 2, 3 and 4 are promised to node 2 afterwards. */
-	assert_int_equal(fixture_outcome(f, fixture_update(f, 2, "k", "wrong", "z")), OUT_NOTOWNER);
-	f->n_rules = 0;
+	for (unsigned id = 2; id <= 4; id++)
+		fixture_promise_to_rival(f, id, "k");
 	fixture_delay(f, 1, 5, MSG_RELEASE);
 	uint64_t release = fixture_release(f, 1, "k", "V");
 	for (unsigned id = 2; id <= 4; id++)

@@ -137,8 +137,8 @@ static void test_release_ok_means_a_sealed_majority(void **state)
 	fixture_delay(f, 1, 3, MSG_TRYLOCK);
 	fixture_lock_ok(f, 1, "k", "V", 30000);
 	fixture_link(f, 1, 3, false);
+	fixture_promise_to_rival(f, 2, "k");
 	f->hold = true;
-	(void)fixture_update(f, 2, "k", "wrong", "z"); /* its PREPARE is promised at 2 */
 	uint64_t release = fixture_release(f, 1, "k", "V");
 	f->hold = false;
 	fixture_settle(f);
@@ -175,8 +175,7 @@ static void test_release_removes_the_copy_promised_to_a_rival(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_ok(f, 1, "k", "V", 30000);
-	fixture_lose(f, 3, 0, MSG_PREPARE);
-	(void)fixture_update(f, 3, "k", "wrong", "z");
+	fixture_promise_to_rival(f, 3, "k");
 	fixture_pause(f, 2, true); /* the refusal comes before the majority */
 	uint64_t release = fixture_release(f, 1, "k", "V");
 	fixture_pause(f, 2, false);

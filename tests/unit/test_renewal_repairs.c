@@ -195,9 +195,7 @@ static void copy_with_a_higher_promise_does_not_run_out(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
-	fixture_lose(f, 3, 0, MSG_PREPARE);
-	(void)fixture_release(f, 3, "k", "stranger");
-	fixture_let_go(f);
+	fixture_promise_to_rival(f, 3, "k");
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 
@@ -210,9 +208,7 @@ static void copy_that_took_a_shorten_does_not_run_out(void **state)
 	fixture_run_ms(f, 1000);
 	assert_true(renew(f, 1, OP_UPDATE, LONG_MS));
 	fixture_run_ms(f, 100);
-	fixture_lose(f, 3, 0, MSG_PREPARE);
-	(void)fixture_release(f, 3, "k", "stranger");
-	fixture_let_go(f);
+	fixture_promise_to_rival(f, 3, "k");
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 
