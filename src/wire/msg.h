@@ -109,6 +109,8 @@ enum msg_flag {
 			     * memory answers */
 	MSG_SHORTEN = 1 << 7, /* ACCEPT: the lease ends after lease_ms, even if that is earlier.
 			       * Older nodes ignore this bit and keep the later end */
+	MSG_TRIAL = 1 << 7,   /* PREPARE: the master answers PROMISE, and promises nothing. Older
+				 nodes ignore this bit */
 	MSG_GRANTED = 1 << 7, /* TRYLOCK: a majority has granted it already. To a master that
 			       * refused it because of the lock before. Older nodes ignore this bit
 			       * and refuse again */

@@ -77,6 +77,9 @@ enum mutant {
 	MUTANT_UPDATE_STICKY,      /* sticky in spite of another's promise */
 	MUTANT_UPDATE_PUSHES,      /* only releases take turns for a ballot */
 	MUTANT_UPDATE_YIELDS,      /* an update gives way to strangers */
+	MUTANT_TRIAL_NEVER,        /* a stranger has its ballot promised at once */
+	MUTANT_TRIAL_WRITES,       /* the answers to a trial count as promises */
+	MUTANT_TRIAL_SLOW,         /* a trial although its round takes the time of the release */
 	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */

@@ -80,6 +80,7 @@ unit_tests = [
     ['refusals', files('test_refusals.c'), [fixture, engine_dep]],
     ['release_of_half', files('test_release_of_half.c'), [fixture, engine_dep]],
     ['release_retried', files('test_release_retried.c'), [fixture, engine_dep]],
+    ['strangers_at_a_lock', files('test_strangers_at_a_lock.c'), [fixture, engine_dep]],
     ['write_back_rivals', files('test_write_back_rivals.c'), [fixture, engine_dep]],
     ['release_unanswered', files('test_release_unanswered.c'), [fixture, engine_dep]],
     ['watch_changes', files('test_watch_changes.c'), [fixture, engine_dep]],

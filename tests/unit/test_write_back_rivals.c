@@ -61,16 +61,17 @@ static void extensions_take_turns(void **state)
 	fixture_free(f);
 }
 
-/* A stranger at the first master keeps releasing. */
+/* A stranger keeps releasing, at a node that has no copy and so makes no trial. */
 static void holder_that_writes_gives_way_to_no_stranger(void **state)
 {
-	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	enum { OUTSIDER = MASTERS + 1 };
+	struct fixture *f = fixture_new_masters(OUTSIDER, MASTERS, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
 	fixture_move_apart(f, WAY_MS);
 	uint64_t write = 0, release = 0;
 	for (unsigned ms = 0; ms < 20000; ms++) {
 		if (release == 0 || fixture_result(f, release) != NULL)
-			release = fixture_release(f, 1, "k", "stranger");
+			release = fixture_release(f, OUTSIDER, "k", "stranger");
 		if (write == 0 || fixture_result(f, write) != NULL) {
 			assert_true(write == 0 || fixture_is_ok(f, write));
 			write = fixture_update(f, MASTERS, "k", "held", "held");

@@ -2,6 +2,8 @@
  * healing of half-done updates: CASPaxos within one lock instance (protocol.md 2.6, 2.7). */
 #include "engine/coordinator/shorten.h"
 
+enum { TRIAL_RTTS = 4 }; /* a trial needs an attempt-time of so many round trips */
+
 static void goal_failed(struct engine *e, struct op *op, enum outcome outcome)
 {
 	bool refused = outcome == OUT_NOTFOUND || outcome == OUT_NOTOWNER;
@@ -66,6 +68,7 @@ static bool may_shorten_with(const struct engine *e, const struct op *op, enum a
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
 	uint64_t op_id, uint64_t base_op)
 {
+	CHECK(!op->trial);
 	bool sticky = op->state != OPS_PREPARE;
 	uint64_t remaining_ns = sticky ? 0 : longest_promise(e, op);
 	uint16_t reachable = masters_reachable(e, op->slot);
@@ -122,6 +125,26 @@ void update_start(struct engine *e, struct op *op)
 	accept_start(e, op, ACCEPT_NEW, op_new_value(e, op), op->op_id, lease_last_op(e, l));
 }
 
+/* Would the update or release be refused by an entry with this token and value? */
+static bool is_foreign(
+	const struct engine *e, const struct op *op, uint64_t token, struct bytes value)
+{
+	bool repeated = op->kind == OP_UPDATE && op->has_token && op->token == token &&
+			bytes_eq(value, op_new_value(e, op));
+	return !repeated && !release_is_of(e, op, token, value);
+}
+
+/* By this node's copy the client is a stranger, whose ballot would only hold up the holder. Where
+ * rounds take long, a holder whose node has missed a write has no time for one more. */
+static bool begins_with_trial(struct engine *e, const struct op *op)
+{
+	if (op->sent || TRIAL_RTTS * e->rtt_ns > e->attempt_ns)
+		return false;
+	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
+	return ref != 0 &&
+	       is_foreign(e, op, lease_at(e, ref)->token, lease_value(lease_at(e, ref)));
+}
+
 void prepare_start(struct engine *e, struct op *op)
 {
 	uint16_t mask = masters_reachable(e, op->slot);
@@ -142,7 +165,8 @@ void prepare_start(struct engine *e, struct op *op)
 		op->t0_slow_ns = e->now.slow_ns;
 	op->t0_ns = e->now.fast_ns;
 	op->b = (struct version){ballot_next(e), e->cfg.cid, 0};
-	struct msg m = {.type = MSG_PREPARE, .b = op->b};
+	op->trial = begins_with_trial(e, op);
+	struct msg m = {.type = MSG_PREPARE, .flags = op->trial ? MSG_TRIAL : 0, .b = op->b};
 	if (op->goal == GOAL_RELEASE)
 		m.op_id = op->op_id;
 	round_begin(e, op, &m, mask);
@@ -205,6 +229,11 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	}
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
+	if (op->trial &&
+		(same < e->masters.majority || !is_foreign(e, op, uid.n, answer_value(e, a)))) {
+		prepare_start(e, op); /* nothing has been promised */
+		return;
+	}
 	switch ((enum prepare_goal)op->goal) {
 	case GOAL_UPDATE:
 		prepared_update(e, op, a, same);
@@ -265,7 +294,8 @@ static bool finish_release(struct engine *e, struct op *op)
 {
 	struct ballot uid = {0};
 	unsigned same, left = round_best_uid(e, op, VERDICT_PROMISE, &uid);
-	if (op->state != OPS_PREPARE || op->goal != GOAL_RELEASE || left < e->masters.blocking ||
+	if (op->state != OPS_PREPARE || op->trial || op->goal != GOAL_RELEASE ||
+		left < e->masters.blocking ||
 		left + round_count(e, op, VERDICT_ABSENT) < e->masters.majority ||
 		!round_in_window(e, op))
 		return false;

@@ -264,6 +264,14 @@ static bool on_extend(
 	return true;
 }
 
+static bool tell_promised(const struct engine *e, const struct lease *l, struct msg *reply)
+{
+	reply->verdict = VERDICT_PROMISE;
+	reply->op_id = lease_last_op(e, l);
+	tell_value(e, l, reply);
+	return true;
+}
+
 static bool on_prepare(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -283,6 +291,8 @@ static bool on_prepare(
 		return ballot_cover(e, sealed_n);
 	}
 	struct lease *l = lease_at(e, ref);
+	if (m->flags & MSG_TRIAL)
+		return tell_promised(e, l, reply);
 	struct version pb = lease_pb(e, l);
 	if (version_cmp(m->b, pb) <= 0) {
 		reply->verdict = VERDICT_HIGHER;
@@ -306,10 +316,7 @@ static bool on_prepare(
 	side->pb = m->b;
 	side->pb_ns = e->now.slow_ns;
 	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_EXTENDED);
-	reply->verdict = VERDICT_PROMISE;
-	reply->op_id = side->last_op;
-	tell_value(e, l, reply);
-	return true;
+	return tell_promised(e, l, reply);
 }
 
 /* Did this master promise what the ACCEPT rests on, and was that counted? A sticky one (nothing

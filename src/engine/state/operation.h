@@ -140,6 +140,7 @@ struct op {
 	uint8_t looks;      /* LOCK WAIT, where this node is the queue owner: as ticket.tries */
 	uint8_t moves;      /* LOCK WAIT: to another queue owner, since its last attempt */
 	bool yields;        /* LOCK WAIT: it has taken a ticket before its first attempt */
+	bool trial;         /* the PREPARE of this round asks for no promise */
 	bool looking;       /* the timer is for that, and not for an attempt; ... */
 	uint8_t seen;       /* OBSERVE: what it was told last; of a lease uid, and b of the value */
 	uint64_t try_ns;    /* ... that is due then, fast clock */
