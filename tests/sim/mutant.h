@@ -80,6 +80,9 @@ enum mutant {
 	MUTANT_TRIAL_NEVER,        /* a stranger has its ballot promised at once */
 	MUTANT_TRIAL_WRITES,       /* the answers to a trial count as promises */
 	MUTANT_TRIAL_SLOW,         /* a trial although its round takes the time of the release */
+	MUTANT_ORIGINAL_NEVER,     /* strangers write back a value that has never changed */
+	MUTANT_ORIGINAL_ANY,       /* a client is refused for a value that no majority has */
+	MUTANT_ORIGINAL_AGAIN,     /* ... if the last write has only renewed it */
 	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */

@@ -102,6 +102,43 @@ static void no_trial_where_a_round_takes_long(void **state)
 	fixture_free(f);
 }
 
+/* Only master 1 accepts the write. */
+static void write_half(struct fixture *f, const char *value, const char *new_value)
+{
+	fixture_lose(f, 1, 0, MSG_ACCEPT);
+	assert_int_equal(
+		fixture_await(f, fixture_update(f, 1, "k", value, new_value)), OUT_UNKNOWN);
+	fixture_let_go(f);
+}
+
+/* Danger: strangers overtake each other's writes, and scatter the versions ever anew. */
+static void stranger_writes_no_original_value_back(void **state)
+{
+	struct fixture *f = held_at_3(1);
+	write_half(f, "held", "held");
+	fixture_lose(f, 0, 0, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "stranger")), OUT_NOTOWNER);
+	fixture_free(f);
+}
+
+/* Danger: a client hears that its value is written over, and that value comes back. */
+static void refusal_makes_a_changed_value_stay(void **state)
+{
+	for (unsigned renewed = 0; renewed <= 1; renewed++) {
+		struct fixture *f = held_at_3(1);
+		write_half(f, "held", "new");
+		if (renewed)
+			write_half(f, "new", "new");
+		assert_int_equal(
+			fixture_await(f, fixture_release(f, 1, "k", "held")), OUT_NOTOWNER);
+		fixture_crash(f, 1);
+		uint64_t read = fixture_read(f, 2, "k", true);
+		assert_int_equal(fixture_await(f, read), OUT_OK);
+		assert_string_equal(fixture_result(f, read)->value, "new");
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -109,6 +146,8 @@ int main(void)
 		cmocka_unit_test(stranger_leaves_the_holder_its_ballot),
 		cmocka_unit_test(holder_that_is_taken_for_a_stranger_prepares_again),
 		cmocka_unit_test(no_trial_where_a_round_takes_long),
+		cmocka_unit_test(stranger_writes_no_original_value_back),
+		cmocka_unit_test(refusal_makes_a_changed_value_stay),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

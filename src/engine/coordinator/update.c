@@ -24,6 +24,13 @@ static bool token_matches(const struct op *op, uint64_t token)
 	return !op->has_token || op->token == token;
 }
 
+/* The name of a write is odd if it, or a write before it, has changed the value of the grant. Nodes
+ * of the first release name all writes so. */
+static bool is_original(uint64_t op_id)
+{
+	return op_id % 2 == 0;
+}
+
 /* The writers of a value are a majority that a RELEASE of the value before cannot touch, so they
  * have to keep the lease for as long as any of those who were promised it under that value: the
  * copies of others may be taken away (protocol.md 2.6; simulator, seed 5143). */
@@ -82,6 +89,8 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 	if (kind == ACCEPT_NEW && !op->maybe) {
 		op->base_op = base_op;
 		op->base_uid = op->uid;
+		if (is_original(base_op) && bytes_eq(value, op_value(e, op)))
+			op_id = op->op_id &= ~UINT64_C(1);
 	}
 	if (kind != ACCEPT_IDENTITY)
 		op->maybe = true;
@@ -105,7 +114,7 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 
 void update_start(struct engine *e, struct op *op)
 {
-	op->op_id = prng_next(&e->prng) | 1;
+	op->op_id = prng_next(&e->prng) | 3; /* not 0, also if it becomes even */
 	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
 	struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
 	bool sticky = l != NULL && lease_is_sticky(e, l, op->slot) && token_matches(op, l->token) &&
@@ -193,15 +202,15 @@ static const struct answer *highest_promise(
 }
 
 /* What is there is not what the caller expects. It may only be said of a decided value. */
-static void mismatch(struct engine *e, struct op *op, const struct answer *a, unsigned same)
+static void mismatch(struct engine *e, struct op *op, const struct answer *a, bool decided)
 {
-	if (same < e->masters.majority)
+	if (!decided)
 		accept_start(e, op, ACCEPT_IDENTITY, answer_value(e, a), a->op_id, 0);
 	else
 		goal_failed(e, op, OUT_NOTOWNER);
 }
 
-static void prepared_update(struct engine *e, struct op *op, const struct answer *a, unsigned same)
+static void prepared_update(struct engine *e, struct op *op, const struct answer *a, bool decided)
 {
 	struct bytes value = answer_value(e, a);
 	bool token_ok = token_matches(op, a->uid.n);
@@ -217,7 +226,7 @@ static void prepared_update(struct engine *e, struct op *op, const struct answer
 	else if (token_ok && bytes_eq(value, op_value(e, op)))
 		accept_start(e, op, ACCEPT_NEW, op_new_value(e, op), op->op_id, a->op_id);
 	else
-		mismatch(e, op, a, same);
+		mismatch(e, op, a, decided);
 }
 
 static void prepared(struct engine *e, struct op *op, struct ballot uid)
@@ -229,19 +238,19 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	}
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
-	if (op->trial &&
-		(same < e->masters.majority || !is_foreign(e, op, uid.n, answer_value(e, a)))) {
+	bool decided = same >= e->masters.majority || is_original(a->op_id);
+	if (op->trial && (!decided || !is_foreign(e, op, uid.n, answer_value(e, a)))) {
 		prepare_start(e, op); /* nothing has been promised */
 		return;
 	}
 	switch ((enum prepare_goal)op->goal) {
 	case GOAL_UPDATE:
-		prepared_update(e, op, a, same);
+		prepared_update(e, op, a, decided);
 		break;
 	case GOAL_RELEASE:
 		op->held_ns = a->held_ns;
 		if (!release_is_of(e, op, uid.n, answer_value(e, a)))
-			mismatch(e, op, a, same);
+			mismatch(e, op, a, decided);
 		else if (same < e->masters.majority)
 			accept_start(e, op, ACCEPT_IDENTITY, answer_value(e, a), a->op_id, 0);
 		else
