@@ -85,6 +85,7 @@ enum mutant {
 	MUTANT_ORIGINAL_AGAIN,     /* ... if the last write has only renewed it */
 	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
+	MUTANT_EXTEND_SITS,        /* ... or, if it has changed the value, after a whole attempt */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */
 	MUTANT_READ_MINORITY,      /* one copy is the value */

@@ -73,6 +73,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ORIGINAL_AGAIN] = "original-again",
 	[MUTANT_EXTEND_HASTY] = "extend-hasty",
 	[MUTANT_EXTEND_DAWDLES] = "extend-dawdles",
+	[MUTANT_EXTEND_SITS] = "extend-sits",
 	[MUTANT_STRANGER_WRITES] = "stranger-writes",
 	[MUTANT_READ_ANY_ABSENT] = "read-any-absent",
 	[MUTANT_READ_MINORITY] = "read-minority",

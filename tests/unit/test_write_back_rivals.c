@@ -115,12 +115,43 @@ static void short_lease_waits_for_no_silent_master(void **state)
 	fixture_free(f);
 }
 
+/* The same where the write has changed the value, and its coordinator has lost its power. */
+static void new_value_waits_for_no_silent_master(void **state)
+{
+	enum { SHORT_MS = 900 };
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 3, "k", "held", SHORT_MS);
+	fixture_lose(f, 3, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "held", "new")), OUT_OK);
+	fixture_pause(f, 3, true);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "new", SHORT_MS)), OUT_OK);
+	fixture_free(f);
+}
+
+/* No version can have a majority any more, whatever the silent one of five has. */
+static void scattered_versions_wait_for_no_silent_master(void **state)
+{
+	enum { SHORT_MS = 900 };
+	struct fixture *f = fixture_new(5, fixture_one_slot);
+	fixture_lock_ok(f, 5, "k", "held", SHORT_MS);
+	fixture_lose(f, 5, 1, MSG_ACCEPT);
+	fixture_lose(f, 5, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 5, "k", "held", "new")), OUT_OK);
+	fixture_lose(f, 5, 3, MSG_ACCEPT);
+	(void)fixture_update(f, 5, "k", "new", "new");
+	fixture_pause(f, 5, true);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "new", SHORT_MS)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stranger_finishes_no_write),
 		cmocka_unit_test(extensions_take_turns),
 		cmocka_unit_test(short_lease_waits_for_no_silent_master),
+		cmocka_unit_test(new_value_waits_for_no_silent_master),
+		cmocka_unit_test(scattered_versions_wait_for_no_silent_master),
 		cmocka_unit_test(far_answer_is_awaited_before_a_write),
 		cmocka_unit_test(holder_that_writes_gives_way_to_no_stranger),
 	};

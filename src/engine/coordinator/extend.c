@@ -107,10 +107,10 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 					       * this value too */
 	else if (mismatch_decided(e, op) || other - mismatch >= enough)
 		refused(e, op, OUT_NOTOWNER);
-	else if (!all_in && mismatch > 0 && !stranger)
-		return; /* the rest decides whether there is something to heal */
-	else if (!all_in && stranger && is_half_written(e, op, uid, acks))
+	else if (!all_in && mismatch > 0 && is_half_written(e, op, uid, acks))
 		round_wait_unprepared(e, op, lease_window_ns(e, op));
+	else if (!all_in && mismatch > 0 && !stranger)
+		return; /* the rest decides whether there is a write to finish */
 	else if (!nowhere && is_half_written(e, op, uid, acks))
 		finish_write(e, op);
 	else if (absent + other - unsure >= enough)
@@ -155,7 +155,7 @@ void extend_answered(struct engine *e, struct op *op)
 			refused(e, op, OUT_UNKNOWN);
 	} else if (same + round_outstanding(op) < e->masters.majority) {
 		not_extended(e, op, uid, acks);
-	} else if (acks >= e->masters.majority) {
+	} else if (is_half_written(e, op, uid, acks)) {
 		/* The others may settle which version it is. */
 		round_wait_unprepared(e, op, lease_window_ns(e, op));
 	}

@@ -295,6 +295,12 @@ const struct scenario scenarios[] = {
 		.acts = ACTS{{0, A, LOCK, 1, 600}, {8, OPERATOR, ISOLATE, 3, 6}, {9, A, UPDATE, 1},
 			{30, A, EXTEND, 1, 600, .every = 140, .until = 600},
 			{620, OPERATOR, RESTART, 2}, {0}}},
+	{"write-extend",
+		"the holder changes the value of a short lease, and extends it at another node",
+		.ms = 1400, .faults_from_ms = 9, .faults_ms = 20, .far = 2,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 1000, .exact = true, .keeps = true,
+		.acts = ACTS{{0, A, LOCK, 3, 900}, {10, A, UPDATE, 3}, {300, A, EXTEND, 1, 1000},
+			{0}}},
 	{"inherit",
 		"the holder writes the value of an heir, with a short lease; the heir reads it and "
 		"extends",

@@ -172,6 +172,18 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	}
 }
 
+/* At the end a holder is asked only if it still believes in its lock. */
+static void extension_failed(struct world *w, unsigned i, const struct act *a)
+{
+	if (!run.scenario->keeps || run.crowded || run.scenario->older != 0)
+		return;
+	for (unsigned k = 0; k < run.plan->n; k++)
+		if (run.plan->f[k].at.from == a->node || run.plan->f[k].at.to == a->node)
+			return;
+	violation(w, RUN_STUCK, "extend: client %u has asked in time, and hears outcome %u", i,
+		w->client[i].outcome);
+}
+
 /* The client has heard an answer to its present act. */
 static void take_answer(struct world *w, unsigned i, const struct act *a)
 {
@@ -182,6 +194,8 @@ static void take_answer(struct world *w, unsigned i, const struct act *a)
 	bool waits = a->what == LOCK_WAIT || a->what == WAITFOR || a->what == WAITRELEASE;
 	if ((a->what == EXTEND || a->what == UPDATE) && ok)
 		trouble_extended(w, i);
+	else if (a->what == EXTEND && c->outcome != OUT_NOTOWNER) /* check.c judges that */
+		extension_failed(w, i, a);
 	if (a->what == EXTEND && a->until != 0 && w->now + a->every * MS < after(a->until) &&
 		client_believes(w, c))
 		return;
