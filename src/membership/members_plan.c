@@ -276,7 +276,8 @@ static struct obstacle longer_lease_obstacle(const struct members *m)
 }
 
 /* The first release accepts no empty change, and a node without a state file would forget it. After
- * epoch 1 SETNODES no longer waits until the nodes agree about their addresses. */
+ * epoch 1 SETNODES no longer waits until the nodes agree about their addresses. Masters act by a
+ * new epoch one after another, so none can be spared while this one does not vote. */
 bool plan_allows_empty(const struct members *m)
 {
 	for (unsigned node = 1; node <= m->last_node; node++) {
@@ -284,7 +285,7 @@ bool plan_allows_empty(const struct members *m)
 		if (p->linked && (!p->follows || (p->misnames && m->reg.committed.epoch == 1)))
 			return false;
 	}
-	return gate(m).kind == OBSTACLE_NONE;
+	return node_obstacle(m, m->self).kind == OBSTACLE_NONE && gate(m).kind == OBSTACLE_NONE;
 }
 
 struct obstacle plan_obstacle(

@@ -49,19 +49,33 @@ static void dead_master_is_replaced_after_a_lost_file(void **state)
 	(void)state;
 	world(MASTERS, 0, ALL);
 	lose_file(1);
-	w.slow[1] = true; /* it need not vote on locks for this */
 	link_to_all(1);
 	settle();
 	assert_int_equal(epoch_at(3), 2);
 	assert_int_equal(members_current(w.m[3])->masters_epoch, 1);
 	assert_idle(1);
-	w.slow[1] = false;
 	later(LONG_S * SEC);
 	assert_int_equal(epoch_at(3), 2);
 	down(3);
 	begin(2, "\1\2\4", NULL);
 	settle();
 	assert_result(2, "");
+}
+
+/* Danger: the two masters that vote act by different epochs while one disk is slow, and no holder
+ * can extend. */
+static void empty_change_waits_until_its_master_votes(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, MASTERS);
+	lose_file(1);
+	w.slow[1] = true;
+	link_to_all(1);
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(2), 1);
+	w.slow[1] = false;
+	settle();
+	assert_int_equal(epoch_at(2), 2);
 }
 
 static void members_can_change_after_each_master_has_lost_its_file(void **state)
@@ -213,6 +227,7 @@ static void setnodes_takes_the_place_of_the_empty_change(void **state)
 	(void)state;
 	world(MASTERS, 0, ALL);
 	lose_file(1);
+	in_sync(1);
 	link_to_all(1);
 	struct config_msg news;
 	uint8_t to;
@@ -232,6 +247,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(dead_master_is_replaced_after_a_lost_file),
+		cmocka_unit_test(empty_change_waits_until_its_master_votes),
 		cmocka_unit_test(members_can_change_after_each_master_has_lost_its_file),
 		cmocka_unit_test(own_vote_does_not_count_for_the_empty_change),
 		cmocka_unit_test(no_empty_change_beside_a_node_that_would_not_keep_it),
