@@ -52,7 +52,9 @@ struct members_peer {
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];      /* as it says itself; "": never heard of */
 	uint64_t epoch, moved_epoch, synced_epoch; /* by its last message of this link; 0: none */
 	uint16_t slots_in_sync;                    /* as last told; for the progress text */
-	bool misnames; /* it knows a master by another address than this node does */
+	bool remembers; /* by its last news of this link it knows each epoch in which it has voted
+			 */
+	bool misnames;  /* it knows a master by another address than this node does */
 };
 
 struct members; /* members.c; members_bytes() large, no pointers to the outside */

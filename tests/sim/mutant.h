@@ -189,14 +189,15 @@ enum mutant {
 	MUTANT_REMOVED_DEAF,  /* ... or takes no ABORT, and holds up the others */
 	MUTANT_GATE_OFF,      /* the next change does not wait for the last one */
 	MUTANT_GATE_HASTY,    /* ... nor for the repairs after it */
-	MUTANT_CONFIG_VOLATILE,  /* a promise about the next configuration is not written */
-	MUTANT_ABSTAINS_ON,      /* a master that has lost its file makes no empty change */
-	MUTANT_EMPTY_FINISHES,   /* an empty change finishes a step of a failed SETNODES */
-	MUTANT_EMPTY_HASTY,      /* ... begins before its master votes */
-	MUTANT_EMPTY_UNFOLLOWED, /* ... beside a node that would not keep it */
-	MUTANT_EMPTY_DISPUTED,   /* ... while the nodes differ about their addresses */
-	MUTANT_EMPTY_ADDRESSES,  /* ... brings the addresses of its proposer */
-	MUTANT_NEWS_WAIT,        /* a node tells no epoch while its disk fails */
+	MUTANT_CONFIG_VOLATILE,   /* a promise about the next configuration is not written */
+	MUTANT_ABSTAINS_ON,       /* a master that has lost its file makes no empty change */
+	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
+	MUTANT_EMPTY_FINISHES,    /* an empty change finishes a step of a failed SETNODES */
+	MUTANT_EMPTY_HASTY,       /* ... begins before its master votes */
+	MUTANT_EMPTY_UNFOLLOWED,  /* ... beside a node that would not keep it */
+	MUTANT_EMPTY_DISPUTED,    /* ... while the nodes differ about their addresses */
+	MUTANT_EMPTY_ADDRESSES,   /* ... brings the addresses of its proposer */
+	MUTANT_NEWS_WAIT,         /* a node tells no epoch while its disk fails */
 	/* replicas, 2.9 */
 	MUTANT_COPY_GAP_IGNORED, /* every log goes on where another ended */
 	MUTANT_COPY_OLD,         /* answers to older questions count */

@@ -22,13 +22,18 @@ static void link_to_all(unsigned id)
 }
 
 /* It is not linked yet. */
-static void lose_file(unsigned id)
+static void lose_file_of(unsigned masters, unsigned id)
 {
 	down(id);
-	w.disk[id] = (struct members_register){.committed = config_of(MASTERS, 0)};
+	w.disk[id] = (struct members_register){.committed = config_of(masters, 0)};
 	boot(id, true);
 	save(id);
 	all_follow();
+}
+
+static void lose_file(unsigned id)
+{
+	lose_file_of(MASTERS, id);
 }
 
 static uint64_t epoch_at(unsigned id)
@@ -243,11 +248,76 @@ static void setnodes_takes_the_place_of_the_empty_change(void **state)
 	assert_int_equal(epoch_at(1), 2);
 }
 
+static void link_both(unsigned a, unsigned b, bool up)
+{
+	link_nodes(a, b, up);
+	link_nodes(b, a, up);
+}
+
+static void cut_off(unsigned id)
+{
+	for (unsigned other = 1; other <= N; other++)
+		if (w.m[other] != NULL)
+			link_both(id, other, false);
+}
+
+/* Masters 1, 2 and 3 of five decide epochs 2 and 3, and node 6 hears of the first one. Then 1 and 2
+ * lose their files. Danger: each takes the options of the other for knowledge, and they vote on
+ * another epoch 3. */
+static void masters_without_files_do_not_vouch_for_each_other(void **state)
+{
+	(void)state;
+	char error[MEMBERS_ERROR_MAX_BYTES];
+	world(5, 0, 7);
+	cut_off(4);
+	cut_off(5);
+	for (unsigned epoch = 2; epoch <= 3; epoch++) {
+		begin(3, "\1\2\3\4\5", epoch == 2 ? "\6" : "\6\7");
+		later(LONG_S * SEC);
+		assert_true(members_take_result(w.m[3], error));
+		assert_int_equal(epoch_at(1), epoch);
+		cut_off(6);
+	}
+	for (unsigned id = 1; id <= 2; id++) {
+		lose_file_of(5, id);
+		link_both(id, 4, true);
+		link_both(id, 5, true);
+	}
+	link_both(1, 2, true);
+	link_both(4, 5, true);
+	later(SEC);
+	link_both(4, 6, true);
+	later(SEC);
+	assert_int_equal(epoch_at(1), 2);
+	begin(4, "\1\2\4\5", NULL);
+	later(LONG_S * SEC);
+	assert_int_equal(epoch_at(4), 2);
+}
+
+/* The three others are enough for both. */
+static void two_of_five_masters_end_their_abstentions(void **state)
+{
+	(void)state;
+	world(5, 0, 5);
+	for (unsigned id = 1; id <= 2; id++)
+		lose_file_of(5, id);
+	link_to_all(1);
+	link_to_all(2);
+	later(LONG_S * SEC);
+	down(4);
+	down(5);
+	begin(3, "\1\2\3", NULL);
+	later(LONG_S * SEC);
+	assert_result(3, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(dead_master_is_replaced_after_a_lost_file),
 		cmocka_unit_test(empty_change_waits_until_its_master_votes),
+		cmocka_unit_test(masters_without_files_do_not_vouch_for_each_other),
+		cmocka_unit_test(two_of_five_masters_end_their_abstentions),
 		cmocka_unit_test(members_can_change_after_each_master_has_lost_its_file),
 		cmocka_unit_test(own_vote_does_not_count_for_the_empty_change),
 		cmocka_unit_test(no_empty_change_beside_a_node_that_would_not_keep_it),
