@@ -103,35 +103,49 @@ static void keep_leases(const struct node *n, double left_s)
 			left_s);
 }
 
+/* The first release ignores left_ms. Started next, it may extend what is held, and the note must
+ * not outlive that: it has to write the file. It does so once it votes in all slots (protocol.md
+ * 4), unless the ceiling is far ahead of the wall clock, as ballots are after a kill. */
+static bool may_note_leases(uint64_t ceiling_n)
+{
+	uint64_t wall_n = node_wall_n();
+	if (ceiling_n < wall_n + CEILING_STEP_N / 2)
+		return true;
+	double ahead_s = (double)(ceiling_n - wall_n) / 1e6;
+	log_warn(
+		"leases are not saved: tokens are %.0f s ahead of the clock, as after a kill or an "
+		"upgrade from the first release, or where clocks differ. Before you stop all "
+		"nodes, "
+		"let the others run for %.0f s more; else the next start waits for --max-lease",
+		ahead_s, ahead_s - (double)CEILING_STEP_N / 2e6 + 1);
+	return false;
+}
+
 /* A node that holds nothing may say so, and vote at once the next time: all that it has to remember
  * is one number (protocol.md 2.8). One that holds something says for how long that lasts. One that
- * is not in sync with a change of the masters yet may hold something without knowing. */
+ * is not in sync with a change of the masters yet may hold something without knowing.
+ *
+ * Each node gives back what it has not used of its ceiling. Its next start begins there, and the
+ * ballots of all nodes follow. */
 void durable_good_order(struct node *n, uint32_t left_ms)
 {
 	struct state s = n->state;
 	uint64_t top_n = 0;
-	s.clean = n->self.status == NODE_ACTIVE;
+	s.clean = n->self.status == NODE_ACTIVE && left_ms != 0;
 	for (unsigned i = 0; i < n->cfg.threads; i++) {
 		s.clean = s.clean && n->threads[i].held_nothing;
 		top_n = n->threads[i].top_n > top_n ? n->threads[i].top_n : top_n;
 	}
-	if (!n->has_file || n->failed_running || top_n == 0 ||
-		top_n > n->state.ceiling_n + CEILING_STEP_N || top_n > BALLOT_MAX)
+	if (!n->has_file || n->failed_running || top_n == 0)
 		return;
-	s.left_ms = left_ms;
-	if (s.left_ms == 0)
-		return;
-	if (s.clean)
-		s.left_ms = 0;
-	/* The first release ignores left_ms. Started next, it may extend what is held, and the note
-	 * must not outlive that: it has to write the file. It does so once it votes in all slots
-	 * (protocol.md 4), unless the ceiling is far ahead of the wall clock, as ballots are after
-	 * a kill. So the ceiling is no more than was used, and where that is too much there is no
-	 * note. */
-	if (s.left_ms != 0 && top_n >= node_wall_n() + CEILING_STEP_N / 2)
+	s.left_ms = !s.clean && left_ms != 0 && may_note_leases(top_n) ? left_ms : 0;
+	bool noted = s.clean || s.left_ms != 0;
+	if (top_n > n->state.ceiling_n + (noted ? CEILING_STEP_N : 0) || top_n > BALLOT_MAX)
 		return;
 	s.ceiling_n = top_n;
 	int r = state_file_write(&n->file, &s);
+	if (!noted)
+		return;
 	if (r != 0)
 		log_warn(
 			"cannot note in %s how long what is held lasts: %s; the next start waits a "

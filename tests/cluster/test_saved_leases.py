@@ -7,7 +7,7 @@ import resource
 import signal
 import time
 
-from harness import PATIENT, Cluster, RespError, TestCase, as_map, eventually, main
+from harness import PATIENT, Cluster, Node, RespError, TestCase, as_map, eventually, main
 
 # Far longer than any test: whoever waits for it is told from whoever does not.
 OPTIONS = {"max_lease": 600000, "attempt_time": 250, **PATIENT}
@@ -176,6 +176,41 @@ class SavedLeases(TestCase):
         for node in cluster.nodes:
             self.assertIn("this node votes (it had stopped in good order, and has back what it "
                           "held)", node.log())
+        cluster.close()
+
+    def token(self, node: Node, key: str) -> int:
+        with node.client() as client:
+            return int(as_map(client.cmd("LOCK", key, "me", HELD_MS, "WAIT", 20000))[b"token"])
+
+    def test_after_the_restart_of_a_replica(self) -> None:
+        """Danger: it begins at its ceiling, all ballots follow it, and no master saves its locks."""
+        cluster = self.cluster_of(3)
+        replica = cluster.add_node()
+        self.assertEqual(cluster.set_nodes((1, 2, 3), (replica.id,)), b"OK")
+        self.assertEqual(replica.terminate(), 0)
+        replica.start()
+        cluster.wait_copied(replica)
+        tokens = self.hold(replica)
+        self.stop(cluster)
+        for node in cluster.nodes[:3]:
+            self.assertIn(f"the next start has the {len(tokens)} leases back", node.log())
+
+    def test_restarts_move_ballots_no_further_ahead(self) -> None:
+        """Danger: after one kill each restart adds a minute in which no master saves its locks."""
+        cluster = self.cluster_of(3)
+        self.hold(cluster[1])
+        cluster[1].kill()
+        cluster[1].start()
+        cluster.wait_active()
+        began, first = time.time(), self.token(cluster[1], "first")
+        self.assertEqual(cluster[2].terminate(), 0)
+        log = cluster[2].log()
+        cluster[2].start()
+        cluster.wait_active()
+        gain_s = (self.token(cluster[2], "second") - first) / 1e6 - (time.time() - began)
+        self.assertLess(gain_s, 1)
+        # On a machine that needs half a minute for this the ballots are not ahead any more.
+        self.assertRegex(log, r"leases are not saved: tokens are \d+ s ahead of the clock|leases back")
         cluster.close()
 
 
