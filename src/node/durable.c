@@ -24,7 +24,7 @@ static bool write_state(struct node *n, const struct state *s, uint64_t now_mclk
 {
 	if (now_mclk < n->retry_at)
 		return false;
-	int r = state_file_write(&n->file, s);
+	int r = state_file_write_both(&n->file, s);
 	if (r != 0) {
 		(void)atomic_fetch_add_explicit(&n->state_file_errors, 1, memory_order_relaxed);
 		n->retry_at = now_mclk + RETRY_MS * MS;

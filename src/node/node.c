@@ -329,11 +329,9 @@ static int write_first_state(struct node *n, char *why, size_t why_bytes)
 	if (!n->has_file)
 		return 0;
 	/* Its incarnation, before anybody hears of it: peers know an old copy of the file by that.
-	 * And that it stopped in good order counts once: it must be gone before the first vote. */
-	int r = state_file_write(&n->file, &n->state);
-	/* Both slots, so that a disk that fills up later has room for either. */
-	if (r == 0)
-		r = state_file_write(&n->file, &n->state);
+	 * And that it stopped in good order counts once: it must be gone before the first vote. A
+	 * disk that fills up later has room for both slots. */
+	int r = state_file_write_both(&n->file, &n->state);
 	if (r != 0 && n->file_loaded)
 		return fail(r, why, why_bytes,
 			"cannot write %s: %s; make room on its disk, or let this user write it. "

@@ -366,6 +366,12 @@ int state_file_write(struct state_file *f, const struct state *s)
 	return 0;
 }
 
+int state_file_write_both(struct state_file *f, const struct state *s)
+{
+	int r = state_file_write(f, s);
+	return r != 0 ? r : state_file_write(f, s);
+}
+
 void state_file_undo(struct state_file *f)
 {
 	if (f->emptied)

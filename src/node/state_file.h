@@ -52,6 +52,9 @@ int state_file_peek(const char *path, struct state *ret, char *why, size_t why_b
 /* Make @s durable: file and, the first time, directory. 0, or -errno: the slot written last
  * successfully still stands; try again. -ENOENT: the file was removed or replaced meanwhile. */
 int state_file_write(struct state_file *f, const struct state *s);
+/* The same into both slots, one after the other: for what the node acts by, and must still know
+ * when the disk damages one of them. */
+int state_file_write_both(struct state_file *f, const struct state *s);
 /* A first write failed: as if it had not been tried, for the next start. */
 void state_file_undo(struct state_file *f);
 /* Removes a file that state_file_open() has made and nothing was written to. */

@@ -14,6 +14,7 @@ from harness import PATIENT, Cluster, RespError, TestCase, as_map, eventually, m
 QUICK = {"max_lease": 2000, "attempt_time": 250, **PATIENT}
 SECOND_SLOT = 16384
 SLOT = 12288
+AFTER_SEQUENCE, CHECKSUM = 24, 8  # what lies between them in a slot is the state
 
 
 def state_path(node, of=None):
@@ -145,6 +146,26 @@ class Damaged(Case):
         data[20] ^= 1
         write(path, data)
         self.welcome_again(node)
+
+    def test_either_copy_has_the_ceiling_and_the_members(self) -> None:
+        """Danger: the disk damages the newer copy. Tokens go back, or a vote on the members is forgotten."""
+        def copies(node: harness.Node) -> list[bytes]:
+            data = read(state_path(node))
+            return [data[at + AFTER_SEQUENCE:at + SLOT - CHECKSUM] for at in (0, SECOND_SLOT)]
+
+        node = self.cluster[3]
+        node.kill()
+        node.start()
+        self.cluster.wait_active()
+        before = copies(node)
+        with node.client() as client:
+            client.cmd("LOCK", "other", "v", 1000, "WAIT", 2000)
+        eventually(lambda: copies(node) != before, "its ballots begin at the ceiling, so it raises that")
+        eventually(lambda: len(set(copies(node))) == 1, "the ceiling in both copies", 5)
+        self.assertEqual(self.cluster.set_nodes((1, 2, 3), (self.cluster.add_node().id,)), b"OK")
+        eventually(lambda: "configuration 2 is in force" in node.log(), "the change")
+        eventually(lambda: len(set(copies(node))) == 1, "the members in both copies", 5)
+        self.cluster.close()
 
 
 class Foreign(Case):
