@@ -78,6 +78,7 @@ enum mutant {
 	MUTANT_UPDATE_PUSHES,      /* only releases take turns for a ballot */
 	MUTANT_UPDATE_YIELDS,      /* an update gives way to strangers */
 	MUTANT_TRIAL_NEVER,        /* a stranger has its ballot promised at once */
+	MUTANT_TRIAL_EXTEND,       /* ... if it extends */
 	MUTANT_TRIAL_WRITES,       /* the answers to a trial count as promises */
 	MUTANT_TRIAL_SLOW,         /* a trial although its round takes the time of the release */
 	MUTANT_ORIGINAL_NEVER,     /* strangers write back a value that has never changed */

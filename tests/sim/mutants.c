@@ -66,6 +66,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_UPDATE_PUSHES] = "update-pushes",
 	[MUTANT_UPDATE_YIELDS] = "update-yields",
 	[MUTANT_TRIAL_NEVER] = "trial-never",
+	[MUTANT_TRIAL_EXTEND] = "trial-extend",
 	[MUTANT_TRIAL_WRITES] = "trial-writes",
 	[MUTANT_TRIAL_SLOW] = "trial-slow",
 	[MUTANT_ORIGINAL_NEVER] = "original-never",

@@ -35,7 +35,7 @@ static enum outcome beside_strangers(
 
 static void holder_writes_and_releases_beside_strangers(void **state)
 {
-	static const unsigned ways_ms[] = {1, 2, 5, 20, 40, 100};
+	static const unsigned ways_ms[] = {1, 2, 5, 20, 40, 80};
 	for (unsigned i = 0; i < sizeof ways_ms / sizeof ways_ms[0]; i++) {
 		struct fixture *f = held_at_3(ways_ms[i]);
 		uint64_t strangers[MASTERS] = {0};
@@ -100,6 +100,10 @@ static void no_trial_where_a_round_takes_long(void **state)
 	struct fixture *f = missed_at_1(200);
 	assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "new")), OUT_OK);
 	fixture_free(f);
+	f = missed_at_1(110);
+	fixture_crash(f, 2); /* so it has to write the value back, too */
+	assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "new")), OUT_OK);
+	fixture_free(f);
 }
 
 /* Only master 1 accepts the write. */
@@ -139,6 +143,21 @@ static void refusal_makes_a_changed_value_stay(void **state)
 	}
 }
 
+/* Two masters tell a stranger's EXTEND of two versions, and the third one is silent. */
+static void stranger_that_extends_leaves_the_holder_its_ballot(void **state)
+{
+	struct fixture *f = held_at_3(1);
+	fixture_lose(f, 3, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "held", "held")), OUT_OK);
+	fixture_let_go(f);
+	fixture_lose(f, 2, 3, 0);
+	assert_int_equal(
+		fixture_await(f, fixture_extend(f, 2, "k", "stranger", TTL_MS)), OUT_NOTOWNER);
+	fixture_lose(f, 0, 0, MSG_PREPARE);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "held", "held")), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -146,6 +165,7 @@ int main(void)
 		cmocka_unit_test(stranger_leaves_the_holder_its_ballot),
 		cmocka_unit_test(holder_that_is_taken_for_a_stranger_prepares_again),
 		cmocka_unit_test(no_trial_where_a_round_takes_long),
+		cmocka_unit_test(stranger_that_extends_leaves_the_holder_its_ballot),
 		cmocka_unit_test(stranger_writes_no_original_value_back),
 		cmocka_unit_test(refusal_makes_a_changed_value_stay),
 	};

@@ -2,7 +2,7 @@
  * healing of half-done updates: CASPaxos within one lock instance (protocol.md 2.6, 2.7). */
 #include "engine/coordinator/shorten.h"
 
-enum { TRIAL_RTTS = 4 }; /* a trial needs an attempt-time of so many round trips */
+enum { TRIAL_RTTS = 6 }; /* in an attempt-time: a release may need four in 3/4 of it */
 
 static void goal_failed(struct engine *e, struct op *op, enum outcome outcome)
 {
@@ -75,8 +75,8 @@ static bool may_shorten_with(const struct engine *e, const struct op *op, enum a
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
 	uint64_t op_id, uint64_t base_op)
 {
-	CHECK(!op->trial);
 	bool sticky = op->state != OPS_PREPARE;
+	CHECK(sticky || !op->trial);
 	uint64_t remaining_ns = sticky ? 0 : longest_promise(e, op);
 	uint16_t reachable = masters_reachable(e, op->slot);
 	uint16_t witnesses = sticky ? reachable : promised_by(e, op) & reachable;
@@ -134,7 +134,7 @@ void update_start(struct engine *e, struct op *op)
 	accept_start(e, op, ACCEPT_NEW, op_new_value(e, op), op->op_id, lease_last_op(e, l));
 }
 
-/* Would the update or release be refused by an entry with this token and value? */
+/* Would the operation be refused by an entry with this token and value? */
 static bool is_foreign(
 	const struct engine *e, const struct op *op, uint64_t token, struct bytes value)
 {
@@ -143,10 +143,13 @@ static bool is_foreign(
 	return !repeated && !release_is_of(e, op, token, value);
 }
 
-/* By this node's copy the client is a stranger, whose ballot would only hold up the holder. Where
- * rounds take long, a holder whose node has missed a write has no time for one more. */
+/* By the answers to its EXTEND, or by this node's copy, the client is a stranger, whose ballot
+ * would only hold up the holder. Where rounds take long, a holder whose node has missed a write has
+ * no time for one more. */
 static bool begins_with_trial(struct engine *e, const struct op *op)
 {
+	if (op->goal == GOAL_EXTEND && round_count(e, op, VERDICT_MISMATCH) > 0)
+		return round_count(e, op, VERDICT_ACK) == 0;
 	if (op->sent || TRIAL_RTTS * e->rtt_ns > e->attempt_ns)
 		return false;
 	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
@@ -239,8 +242,11 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
 	bool decided = same >= e->masters.majority || is_original(a->op_id);
-	if (op->trial && (!decided || !is_foreign(e, op, uid.n, answer_value(e, a)))) {
-		prepare_start(e, op); /* nothing has been promised */
+	if (op->trial) {
+		if (decided && is_foreign(e, op, uid.n, answer_value(e, a)))
+			goal_failed(e, op, OUT_NOTOWNER);
+		else
+			prepare_start(e, op); /* nothing has been promised */
 		return;
 	}
 	switch ((enum prepare_goal)op->goal) {
