@@ -106,7 +106,8 @@ static void log_stuck(const struct membership *m, const struct members_register 
 		(unsigned long long)m->epoch);
 }
 
-/* This master has no vote in the next change of the members. It ends that by itself, if it can. */
+/* This master has no vote in the next change of the members. Once it is active it ends that by
+ * itself, if it can. */
 static void log_abstention(struct node *n, const struct clocks *now)
 {
 	const struct members_register *reg = &n->state.reg;
@@ -115,7 +116,7 @@ static void log_abstention(struct node *n, const struct clocks *now)
 		if (master && n->abstention_warn_at != 0)
 			log_info("this master takes part in changes of the members again");
 		n->abstention_warn_at = 0;
-	} else if (n->abstention_warn_at == 0) {
+	} else if (n->abstention_warn_at == 0 || n->self.status != NODE_ACTIVE) {
 		n->abstention_warn_at = now->mclk + MS * ABSTENTION_ATTEMPTS * n->cfg.attempt_ms;
 	} else if (now->mclk >= n->abstention_warn_at) {
 		log_warn("this master started without its present state file, and still takes no "

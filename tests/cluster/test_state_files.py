@@ -251,6 +251,7 @@ class PassedOver(TestCase):
 
 
 class Lost(Case):
+    OPTIONS = {**QUICK, "max_lease": 6000}  # longer than the log waits with its warning
     TAKES_PART = "takes part in changes of the members again"
 
     def replace_disk(self, node: harness.Node) -> None:
@@ -268,6 +269,7 @@ class Lost(Case):
         self.replace_disk(two)
         eventually(lambda: "still takes no part in the next change" in two.log(), "a warning")
         self.assertIn("configuration 2 is in force", two.log())
+        self.assertIn("this node votes", two.log().partition("still takes no part")[0])
         self.assertNotIn(self.TAKES_PART, two.log())
 
     def test_a_dead_master_can_be_removed_after_disks_were_replaced(self) -> None:
