@@ -108,17 +108,20 @@ static void keep_leases(const struct node *n, double left_s)
  * 4), unless the ceiling is far ahead of the wall clock, as ballots are after a kill. */
 static bool may_note_leases(uint64_t ceiling_n)
 {
-	uint64_t wall_n = node_wall_n();
-	if (ceiling_n < wall_n + CEILING_STEP_N / 2)
-		return true;
-	double ahead_s = (double)(ceiling_n - wall_n) / 1e6;
-	log_warn(
-		"leases are not saved: tokens are %.0f s ahead of the clock, as after a kill or an "
-		"upgrade from the first release, or where clocks differ. Before you stop all "
-		"nodes, "
-		"let the others run for %.0f s more; else the next start waits for --max-lease",
-		ahead_s, ahead_s - (double)CEILING_STEP_N / 2e6 + 1);
-	return false;
+	return ceiling_n < node_wall_n() + CEILING_STEP_N / 2;
+}
+
+/* Why a master that votes has written no note. */
+static void warn_unsaved(uint64_t top_n, uint32_t left_ms)
+{
+	const char *cost = "If all nodes are stopped now, the next start waits for --max-lease";
+	double ahead_s = ((double)top_n - (double)node_wall_n()) / 1e6;
+	if (left_ms == 0)
+		log_warn("leases are not saved: a change of the members is under way. %s", cost);
+	else
+		log_warn("leases are not saved: tokens are %.0f s ahead of the clock. %s. After a "
+			 "kill or an upgrade that passes; else set the clocks right",
+			ahead_s, cost);
 }
 
 /* A node that holds nothing may say so, and vote at once the next time: all that it has to remember
@@ -140,12 +143,14 @@ void durable_good_order(struct node *n, uint32_t left_ms)
 		return;
 	s.left_ms = !s.clean && left_ms != 0 && may_note_leases(top_n) ? left_ms : 0;
 	bool noted = s.clean || s.left_ms != 0;
+	if (!noted && n->self.status == NODE_ACTIVE)
+		warn_unsaved(top_n, left_ms);
 	if (top_n > n->state.ceiling_n + (noted ? CEILING_STEP_N : 0) || top_n > BALLOT_MAX)
 		return;
 	s.ceiling_n = top_n;
 	int r = state_file_write(&n->file, &s);
 	if (!noted)
-		return;
+		return; /* where that has failed, the ceiling stays */
 	if (r != 0)
 		log_warn(
 			"cannot note in %s how long what is held lasts: %s; the next start waits a "
