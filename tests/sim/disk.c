@@ -34,6 +34,15 @@ void disk_keep_clean(struct node *n, uint64_t ceiling_n, uint32_t left_ms)
 			n->disk.slot[i].left_ms = left_ms;
 }
 
+void disk_lower_ceiling(struct disk *d, uint64_t ceiling_n)
+{
+	const struct record_on_disk *best = disk_load(d);
+	if (best == NULL)
+		return;
+	const struct record_on_disk was = *best;
+	commit(d, ceiling_n, 0, &was.reg);
+}
+
 void disk_forget_clean(struct disk *d)
 {
 	const struct record_on_disk *best = disk_load(d);
