@@ -67,10 +67,16 @@ enum mutant {
 	MUTANT_RELEASE_YOUNGER,   /* a release takes a lock that is younger than its request */
 	MUTANT_RELEASE_RESTARTS,  /* a release that was put off takes the sticky way */
 	MUTANT_RELEASE_OVERLOOKS, /* a master whose copy was removed cannot have taken a write */
-	MUTANT_BREAK_ANY,         /* by token alone, whatever the token is */
-	MUTANT_GRANT_RELEASED,    /* one that was not taken is released, whoever has adopted it */
-	MUTANT_UPDATE_MINORITY,   /* one acknowledgement is a write */
-	MUTANT_UPDATE_UNPREPARED, /* nobody is asked before a write */
+	MUTANT_WRITE_SITS,   /* a PREPARE or ACCEPT that a rival has split waits for a silent master
+			      */
+	MUTANT_RELEASE_SITS, /* a RELEASE whose guard is outdated waits for a silent master */
+	MUTANT_RELEASE_HEEDLESS, /* a RELEASE that has removed copies goes on, whatever was written
+				  */
+	MUTANT_RELEASE_HALVED,  /* a RELEASE that has removed copies needs a majority of promises */
+	MUTANT_BREAK_ANY,       /* by token alone, whatever the token is */
+	MUTANT_GRANT_RELEASED,  /* one that was not taken is released, whoever has adopted it */
+	MUTANT_UPDATE_MINORITY, /* one acknowledgement is a write */
+	MUTANT_UPDATE_UNPREPARED,  /* nobody is asked before a write */
 	MUTANT_UPDATE_FIRST_REPLY, /* not the highest version, but the first */
 	MUTANT_UPDATE_LATE,        /* an extension is looked for when the write arrives */
 	MUTANT_UPDATE_SHORT,       /* its writers keep the lease for less than was promised */

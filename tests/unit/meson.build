@@ -78,6 +78,7 @@ unit_tests = [
     ['instant', files('test_instant.c'), [base_dep]],
     ['read_time_left', files('test_read_time_left.c'), [fixture, engine_dep]],
     ['refusals', files('test_refusals.c'), [fixture, engine_dep]],
+    ['master_away', files('test_master_away.c'), [fixture, engine_dep]],
     ['release_of_half', files('test_release_of_half.c'), [fixture, engine_dep]],
     ['release_retried', files('test_release_retried.c'), [fixture, engine_dep]],
     ['strangers_at_a_lock', files('test_strangers_at_a_lock.c'), [fixture, engine_dep]],

@@ -358,12 +358,26 @@ void release_answered(struct engine *e, struct op *op)
 		unknown_later(e, op);
 }
 
+/* A rival has outdated the guard, and under a new one those that have answered are enough. Only
+ * with a copy removed: such a release is never refused, which would be said before it has landed.
+ */
+static bool can_do_without_the_silent(const struct engine *e, const struct op *op)
+{
+	return op->state == OPS_RELEASE && op->removed != 0 && !op->voided &&
+	       count_bits(op->answered) >= e->masters.majority &&
+	       round_count(e, op, VERDICT_PROMISED) != 0 && may_send_again(e, op);
+}
+
 void release_timer(struct engine *e, struct op *op)
 {
 	/* Not before: on the clock that is surely not ahead (simulator, seed 4680: while NTP
 	 * slewed, a RELEASE landed after UNKNOWN was said). */
 	if (op->resend) {
 		release_voided(e, op);
+		return;
+	}
+	if (can_do_without_the_silent(e, op)) {
+		op_prepare(e, op, GOAL_RELEASE);
 		return;
 	}
 	uint64_t passed_ns = e->now.slow_ns - op->t0_slow_ns;

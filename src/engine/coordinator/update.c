@@ -271,7 +271,7 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	}
 }
 
-/* A RELEASE has taken some copies away and finds the rest gone. Has nobody written over the value
+/* A RELEASE has taken some copies away, and prepares again. Has nobody written over the value
  * meanwhile? A write needs a majority, and none of it is among those whose copy this RELEASE took
  * nor among those that still have the record it was compared with. The others may have accepted one
  * and then seen the lease end. So may a master that has repaired the key: that takes T_wait, and
@@ -289,15 +289,29 @@ static bool is_unchanged(const struct engine *e, const struct op *op)
 	return others < e->masters.blocking;
 }
 
+static bool meets_a_rival(const struct engine *e, const struct op *op)
+{
+	return round_count(e, op, VERDICT_HIGHER) + round_count(e, op, VERDICT_BUSY) > 0;
+}
+
+/* Such a RELEASE needs no majority of promises, but a majority has still to be sealed. A rival that
+ * is at work goes first: it may be a release too, and both would say OK. */
+static bool resume_release(struct engine *e, struct op *op)
+{
+	if (meets_a_rival(e, op) && round_count(e, op, VERDICT_ABSENT) < e->masters.majority)
+		return false;
+	if (op->removed == 0 || op->voided || !round_in_window(e, op) || !is_unchanged(e, op))
+		return false;
+	release_send(e, op, op->uid, op->b, op->base_op);
+	return true;
+}
+
 static void absent(struct engine *e, struct op *op)
 {
 	/* Who tells of a release is sealed up to the ballot of this round: it has to be above. */
 	bool too_low = release_before(e, op) > op->b.n && e->now.fast_ns < op->deadline_ns;
 	if (op->goal == GOAL_READ || too_low)
 		op_retry_later(e, op);
-	else if (op->goal == GOAL_RELEASE && op->removed != 0 && !op->voided && is_unchanged(e, op))
-		release_send(
-			e, op, op->uid, op->b, op->base_op); /* a majority has to be sealed too */
 	else
 		goal_failed(e, op, OUT_NOTFOUND);
 }
@@ -350,13 +364,21 @@ static void retry_in_turn(struct engine *e, struct op *op)
 		op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
 
+/* A majority has answered, and a rival has been there: the next step needs no other master. */
+static bool is_overtaken(const struct engine *e, const struct op *op)
+{
+	return count_bits(op->answered) >= e->masters.majority &&
+	       (op->removed != 0 || meets_a_rival(e, op));
+}
+
 /* A majority cannot be had in this round any more. */
 static void round_lost(struct engine *e, struct op *op)
 {
 	bool contended =
-		round_count(e, op, VERDICT_HIGHER) + round_count(e, op, VERDICT_BUSY) > 0 ||
-		(round_count(e, op, VERDICT_PROMISE) > 0 &&
-			count_bits(op->answered) == e->cfg.n_masters);
+		meets_a_rival(e, op) || (round_count(e, op, VERDICT_PROMISE) > 0 &&
+						count_bits(op->answered) == e->cfg.n_masters);
+	if (resume_release(e, op))
+		return;
 	if (round_count(e, op, VERDICT_ABSENT) >= e->masters.majority) /* as in extend.c */
 		absent(e, op);
 	else if (finish_release(e, op))
@@ -388,6 +410,8 @@ void prepare_answered(struct engine *e, struct op *op)
 			round_wait_for(e, op, UINT64_MAX);
 		else
 			round_wait(e, op);
+	} else if (is_overtaken(e, op)) {
+		round_wait(e, op);
 	}
 }
 
@@ -452,14 +476,18 @@ void accept_answered(struct engine *e, struct op *op)
 		accepted(e, op, acks);
 	else if (acks + round_outstanding(op) < e->masters.majority)
 		round_lost(e, op);
+	else if (is_overtaken(e, op))
+		round_wait(e, op);
 }
 
 void prepare_timeout(struct engine *e, struct op *op)
 {
 	struct ballot uid = {0};
 	bool in_time = round_in_window(e, op) && e->now.fast_ns < op->deadline_ns;
-	if (in_time && round_best_uid(e, op, VERDICT_PROMISE, &uid) >= e->masters.majority)
-		prepared(e, op, uid);
-	else
+	if (!in_time)
 		goal_failed(e, op, OUT_UNKNOWN);
+	else if (round_best_uid(e, op, VERDICT_PROMISE, &uid) >= e->masters.majority)
+		prepared(e, op, uid);
+	else if (!resume_release(e, op))
+		retry_in_turn(e, op);
 }

@@ -179,12 +179,12 @@ struct scenario {
 	bool varied;      /* not as it is written: variants.c */
 	bool last_words;  /* messages under way arrive, also if their node dies or their link breaks
 			   */
-	bool keeps;     /* no EXTEND may fail for one fault that strikes other nodes than its own */
-	bool exact;     /* it has no variants */
-	uint8_t drawn;  /* its variants are scripts of their own: enum drawn */
-	uint16_t older; /* a bit per node that runs the first release */
-	bool upgraded;  /* they start again with the present one */
-	bool unslewed;  /* BOOTTIME runs like RAW; else it differs by 5 % */
+	bool keeps;       /* no EXTEND or RELEASE may fail for one fault that spares its node */
+	bool exact;       /* it has no variants */
+	uint8_t drawn;    /* its variants are scripts of their own: enum drawn */
+	uint16_t older;   /* a bit per node that runs the first release */
+	bool upgraded;    /* they start again with the present one */
+	bool unslewed;    /* BOOTTIME runs like RAW; else it differs by 5 % */
 	uint16_t attempt_ms;            /* 0: SHORT_ATTEMPT_MS */
 	uint16_t max_lease_ms;          /* 0: 400 */
 	int8_t behind_s[NODES_MAX + 1]; /* by node: its wall clock is behind by so much */

@@ -301,6 +301,12 @@ const struct scenario scenarios[] = {
 		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 1000, .exact = true, .keeps = true,
 		.acts = ACTS{{0, A, LOCK, 3, 900}, {10, A, UPDATE, 3}, {300, A, EXTEND, 1, 1000},
 			{0}}},
+	{"repeat-release",
+		"the holder asks for its lock again at another node, and releases it at the first",
+		.ms = 2600, .faults_from_ms = 9, .faults_ms = 20, .far = 1,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000, .exact = true, .keeps = true,
+		.acts = ACTS{{0, A, LOCK, 1, 4000}, {10, A, REPEAT, 3, 4000}, {300, A, RELEASE, 1},
+			{0}}},
 	{"inherit",
 		"the holder writes the value of an heir, with a short lease; the heir reads it and "
 		"extends",

@@ -172,16 +172,17 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	}
 }
 
-/* At the end a holder is asked only if it still believes in its lock. */
-static void extension_failed(struct world *w, unsigned i, const struct act *a)
+/* At the end a holder is asked only if it still believes in its lock, and a key is only tried if
+ * its release has succeeded. */
+static void holder_failed(struct world *w, unsigned i, const struct act *a)
 {
 	if (!run.scenario->keeps || run.crowded || run.scenario->older != 0)
 		return;
 	for (unsigned k = 0; k < run.plan->n; k++)
 		if (run.plan->f[k].at.from == a->node || run.plan->f[k].at.to == a->node)
 			return;
-	violation(w, RUN_STUCK, "extend: client %u has asked in time, and hears outcome %u", i,
-		w->client[i].outcome);
+	violation(w, RUN_STUCK, "%s: client %u has asked in time, and hears outcome %u",
+		a->what == RELEASE ? "release" : "extend", i, w->client[i].outcome);
 }
 
 /* The client has heard an answer to its present act. */
@@ -192,10 +193,11 @@ static void take_answer(struct world *w, unsigned i, const struct act *a)
 	bool locks =
 		a->what == LOCK || a->what == LOCK_WAIT || a->what == TAKE || a->what == RELOCK;
 	bool waits = a->what == LOCK_WAIT || a->what == WAITFOR || a->what == WAITRELEASE;
+	bool holds = a->what == EXTEND || a->what == RELEASE;
 	if ((a->what == EXTEND || a->what == UPDATE) && ok)
 		trouble_extended(w, i);
-	else if (a->what == EXTEND && c->outcome != OUT_NOTOWNER) /* check.c judges that */
-		extension_failed(w, i, a);
+	else if (holds && !ok && c->outcome != OUT_NOTOWNER) /* check.c judges that */
+		holder_failed(w, i, a);
 	if (a->what == EXTEND && a->until != 0 && w->now + a->every * MS < after(a->until) &&
 		client_believes(w, c))
 		return;

@@ -1,0 +1,108 @@
+/* A master is away, and a rival has prepared at some of the others, so a round needs every master
+ * that is left (protocol.md 2.6). Danger: a release stays half done and the key shut for its lease;
+ * a write waits for the silent master until the holder's lease is over. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { LONG_LEASE_MS = 60000, SHORT_LEASE_MS = 800 };
+
+/* Its links stay up. */
+static void lose_power(struct fixture *f, unsigned id)
+{
+	fixture_pause(f, id, true);
+	for (unsigned from = 1; from <= f->n; from++)
+		f->cut[from][id] = true;
+}
+
+/* Node 1 holds the lock. The last master has prepared at half of the others, but not at node 1. */
+static struct fixture *with_a_rival(unsigned n, uint32_t lease_ms)
+{
+	struct fixture *f = fixture_new(n, fixture_one_slot);
+	fixture_move_apart(f, 1);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "v", lease_ms)), OUT_OK);
+	fixture_run_ms(f, 10);
+	for (unsigned id = 1; id <= n / 2; id++)
+		fixture_lose(f, n, id, MSG_PREPARE);
+	fixture_update(f, n, "k", "v", "w");
+	fixture_run_ms(f, 1);
+	return f;
+}
+
+static void release_frees_the_key(struct fixture *f)
+{
+	fixture_run_ms(f, 100);
+	assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "v")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", 1000)), OUT_OK);
+	fixture_free(f);
+}
+
+static void release_goes_on_without_a_dead_master(void **state)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		struct fixture *f = with_a_rival(n, LONG_LEASE_MS);
+		fixture_crash(f, n);
+		release_frees_the_key(f);
+	}
+}
+
+static void release_goes_on_without_a_silent_master(void **state)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		struct fixture *f = with_a_rival(n, LONG_LEASE_MS);
+		lose_power(f, n);
+		release_frees_the_key(f);
+	}
+}
+
+/* Danger: the master that is away has made a majority for another value, which the release of the
+ * old one then takes away. */
+static void release_does_not_go_on_over_a_write(void **state)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		struct fixture *f = fixture_new(n, fixture_one_slot);
+		fixture_lock_ok(f, 1, "k", "v", LONG_LEASE_MS);
+		for (unsigned id = 1; id <= n / 2; id++)
+			f->cut[n][id] = true;
+		assert_int_equal(fixture_await(f, fixture_update(f, n, "k", "v", "w")), OUT_OK);
+		fixture_crash(f, n);
+		assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "v")), OUT_UNKNOWN);
+		assert_int_not_equal(fixture_await(f, fixture_lock(f, 2, "k", "x", 1000)), OUT_OK);
+		fixture_free(f);
+	}
+}
+
+static uint64_t renew(struct fixture *f)
+{
+	return fixture_op(f, 1,
+		(struct op_request){.kind = OP_UPDATE,
+			.key = bytes_str("k"),
+			.value = bytes_str("v"),
+			.new_value = bytes_str("v"),
+			.has_ttl = true,
+			.ttl_ms = SHORT_LEASE_MS});
+}
+
+static void write_that_a_rival_has_split_begins_anew(void **state)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		struct fixture *f = with_a_rival(n, SHORT_LEASE_MS);
+		lose_power(f, n);
+		assert_int_equal(fixture_await(f, renew(f)), OUT_OK);
+		fixture_free(f);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(release_goes_on_without_a_dead_master),
+		cmocka_unit_test(release_goes_on_without_a_silent_master),
+		cmocka_unit_test(release_does_not_go_on_over_a_write),
+		cmocka_unit_test(write_that_a_rival_has_split_begins_anew),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
