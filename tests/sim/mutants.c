@@ -55,6 +55,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_YOUNGER] = "release-younger",
 	[MUTANT_RELEASE_RESTARTS] = "release-restarts",
 	[MUTANT_RELEASE_OVERLOOKS] = "release-overlooks",
+	[MUTANT_WITNESS_SITS] = "witness-sits",
 	[MUTANT_WRITE_SITS] = "write-sits",
 	[MUTANT_RELEASE_SITS] = "release-sits",
 	[MUTANT_RELEASE_HEEDLESS] = "release-heedless",

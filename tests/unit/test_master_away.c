@@ -96,6 +96,21 @@ static void write_that_a_rival_has_split_begins_anew(void **state)
 	}
 }
 
+/* Master 3 is near and has promised. The promise of master 2 came too late to be counted. */
+static void write_finds_another_witness(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, 1);
+	f->way_ms[1][2] = f->way_ms[2][1] = f->way_ms[3][2] = f->way_ms[2][3] = 20;
+	assert_int_equal(fixture_await(f, fixture_lock(f, 3, "k", "v", SHORT_LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 100);
+	uint64_t write = renew(f);
+	fixture_run_ms(f, 2);
+	lose_power(f, 3);
+	assert_int_equal(fixture_await(f, write), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -103,6 +118,7 @@ int main(void)
 		cmocka_unit_test(release_goes_on_without_a_silent_master),
 		cmocka_unit_test(release_does_not_go_on_over_a_write),
 		cmocka_unit_test(write_that_a_rival_has_split_begins_anew),
+		cmocka_unit_test(write_finds_another_witness),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

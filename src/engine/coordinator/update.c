@@ -72,6 +72,18 @@ static bool may_shorten_with(const struct engine *e, const struct op *op, enum a
 	       (kind == ACCEPT_OWN && bytes_eq(op_value(e, op), op_new_value(e, op)));
 }
 
+/* PREPARE and ACCEPT together live in one window (protocol.md 2.1, T_att). But if a witness falls
+ * silent, a master whose promise was not counted may take its place in a new round. */
+static uint64_t accept_ends_ns(const struct engine *e, const struct op *op, bool has_spare)
+{
+	uint64_t window_ns = op->t0_ns + e->attempt_ns;
+	if (!has_spare)
+		return window_ns;
+	uint64_t prepare_ns = e->now.fast_ns - op->t0_ns;
+	uint64_t again_ns = e->now.fast_ns + prepare_ns + round_again_ns(e);
+	return again_ns < window_ns ? again_ns : window_ns;
+}
+
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
 	uint64_t op_id, uint64_t base_op)
 {
@@ -108,8 +120,7 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 		m.flags |= MSG_SHORTEN;
 	round_begin(e, op, &m, witnesses);
 	send_learned(e, op, reachable & (uint16_t)~witnesses, m);
-	/* PREPARE and ACCEPT together live in one window (protocol.md 2.1, T_att). */
-	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
+	round_self(e, op, &m, accept_ends_ns(e, op, witnesses != reachable));
 }
 
 void update_start(struct engine *e, struct op *op)
