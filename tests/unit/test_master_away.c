@@ -102,12 +102,71 @@ static void write_finds_another_witness(void **state)
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_move_apart(f, 1);
 	f->way_ms[1][2] = f->way_ms[2][1] = f->way_ms[3][2] = f->way_ms[2][3] = 20;
-	assert_int_equal(fixture_await(f, fixture_lock(f, 3, "k", "v", SHORT_LEASE_MS)), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 3, "k", "v", 1000)), OUT_OK);
 	fixture_run_ms(f, 100);
 	uint64_t write = renew(f);
 	fixture_run_ms(f, 2);
 	lose_power(f, 3);
 	assert_int_equal(fixture_await(f, write), OUT_OK);
+	fixture_free(f);
+}
+
+/* Masters 1 and 2 are near each other. Node 1 holds the lock. */
+static struct fixture *with_a_far_master(unsigned way_ms)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, 1);
+	f->way_ms[1][3] = f->way_ms[3][1] = f->way_ms[2][3] = f->way_ms[3][2] = way_ms;
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "v", LONG_LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 300);
+	return f;
+}
+
+/* Danger: the far master is taken for one that is away, and its promise never counts. */
+static void release_waits_for_a_far_promise(void **state)
+{
+	struct fixture *f = with_a_far_master(20);
+	fixture_lose(f, 2, 1, 0);
+	assert_int_equal(fixture_await(f, fixture_update(f, 2, "k", "v", "v")), OUT_OK);
+	fixture_run_ms(f, 300);
+	fixture_let_go(f);
+	release_frees_the_key(f);
+}
+
+/* Master 2 has missed the write, and refuses the guard. */
+static void release_waits_for_a_far_acknowledgement(void **state)
+{
+	struct fixture *f = with_a_far_master(60);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "v", "v")), OUT_OK);
+	fixture_let_go(f);
+	release_frees_the_key(f);
+}
+
+/* Danger: each round begins anew before the promise that it needs is there. */
+static void write_waits_for_a_far_promise(void **state)
+{
+	struct fixture *f = with_a_far_master(20);
+	fixture_promise_to_rival(f, 1, "k");
+	uint64_t write = fixture_update(f, 2, "k", "v", "w");
+	uint64_t retries = fixture_stats(f, 2).retries;
+	assert_int_equal(fixture_await(f, write), OUT_OK);
+	assert_int_equal(fixture_stats(f, 2).retries, retries);
+	fixture_free(f);
+}
+
+static bool accept_is_slow(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	f->way_ms[from][to] = (from == 3 || to == 3 ? 10 : 1) + (m->type == MSG_ACCEPT ? 150 : 0);
+	return false;
+}
+
+/* Danger: each ACCEPT is given up for the sake of another witness. */
+static void slow_write_is_waited_for(void **state)
+{
+	struct fixture *f = with_a_far_master(10);
+	f->lose = accept_is_slow;
+	assert_int_equal(fixture_await(f, fixture_update(f, 2, "k", "v", "w")), OUT_OK);
 	fixture_free(f);
 }
 
@@ -119,6 +178,10 @@ int main(void)
 		cmocka_unit_test(release_does_not_go_on_over_a_write),
 		cmocka_unit_test(write_that_a_rival_has_split_begins_anew),
 		cmocka_unit_test(write_finds_another_witness),
+		cmocka_unit_test(release_waits_for_a_far_promise),
+		cmocka_unit_test(release_waits_for_a_far_acknowledgement),
+		cmocka_unit_test(write_waits_for_a_far_promise),
+		cmocka_unit_test(slow_write_is_waited_for),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -365,7 +365,8 @@ static bool can_do_without_the_silent(const struct engine *e, const struct op *o
 {
 	return op->state == OPS_RELEASE && op->removed != 0 && !op->voided &&
 	       count_bits(op->answered) >= e->masters.majority &&
-	       round_count(e, op, VERDICT_PROMISED) != 0 && may_send_again(e, op);
+	       round_count(e, op, VERDICT_PROMISED) != 0 && !round_is_awaited(e, op) &&
+	       may_send_again(e, op);
 }
 
 void release_timer(struct engine *e, struct op *op)

@@ -72,16 +72,13 @@ static bool may_shorten_with(const struct engine *e, const struct op *op, enum a
 	       (kind == ACCEPT_OWN && bytes_eq(op_value(e, op), op_new_value(e, op)));
 }
 
-/* PREPARE and ACCEPT together live in one window (protocol.md 2.1, T_att). But if a witness falls
- * silent, a master whose promise was not counted may take its place in a new round. */
-static uint64_t accept_ends_ns(const struct engine *e, const struct op *op, bool has_spare)
+/* PREPARE and ACCEPT together live in one window (protocol.md 2.1, T_att). Within it the timer
+ * looks whether those who have not answered have fallen silent. */
+static uint64_t next_look_ns(const struct engine *e, const struct op *op)
 {
-	uint64_t window_ns = op->t0_ns + e->attempt_ns;
-	if (!has_spare)
-		return window_ns;
-	uint64_t prepare_ns = e->now.fast_ns - op->t0_ns;
-	uint64_t again_ns = e->now.fast_ns + prepare_ns + round_again_ns(e);
-	return again_ns < window_ns ? again_ns : window_ns;
+	uint64_t due_ns = e->now.fast_ns + round_again_ns(e), window_ns = op->t0_ns + e->attempt_ns;
+	due_ns = due_ns < window_ns ? due_ns : window_ns;
+	return due_ns < op->deadline_ns ? due_ns : op->deadline_ns;
 }
 
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
@@ -120,7 +117,7 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 		m.flags |= MSG_SHORTEN;
 	round_begin(e, op, &m, witnesses);
 	send_learned(e, op, reachable & (uint16_t)~witnesses, m);
-	round_self(e, op, &m, accept_ends_ns(e, op, witnesses != reachable));
+	round_self(e, op, &m, next_look_ns(e, op));
 }
 
 void update_start(struct engine *e, struct op *op)
@@ -193,7 +190,7 @@ void prepare_start(struct engine *e, struct op *op)
 	if (op->goal == GOAL_RELEASE)
 		m.op_id = op->op_id;
 	round_begin(e, op, &m, mask);
-	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
+	round_self(e, op, &m, next_look_ns(e, op));
 }
 
 static const struct answer *highest_promise(
@@ -375,11 +372,19 @@ static void retry_in_turn(struct engine *e, struct op *op)
 		op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
 
-/* A majority has answered, and a rival has been there: the next step needs no other master. */
-static bool is_overtaken(const struct engine *e, const struct op *op)
+/* Only silent masters could still decide this round. A next one can do without them if a rival was
+ * in the way, or if another master can be a witness. */
+static bool leave_the_silent(struct engine *e, struct op *op)
 {
-	return count_bits(op->answered) >= e->masters.majority &&
-	       (op->removed != 0 || meets_a_rival(e, op));
+	uint16_t there = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
+	if (round_is_awaited(e, op) || count_bits(there) < e->masters.majority)
+		return false;
+	if (resume_release(e, op))
+		return true;
+	if (!meets_a_rival(e, op) && (there & ~op->asked) == 0)
+		return false;
+	retry_in_turn(e, op);
+	return true;
 }
 
 /* A majority cannot be had in this round any more. */
@@ -421,8 +426,8 @@ void prepare_answered(struct engine *e, struct op *op)
 			round_wait_for(e, op, UINT64_MAX);
 		else
 			round_wait(e, op);
-	} else if (is_overtaken(e, op)) {
-		round_wait(e, op);
+	} else {
+		(void)leave_the_silent(e, op);
 	}
 }
 
@@ -487,8 +492,8 @@ void accept_answered(struct engine *e, struct op *op)
 		accepted(e, op, acks);
 	else if (acks + round_outstanding(op) < e->masters.majority)
 		round_lost(e, op);
-	else if (is_overtaken(e, op))
-		round_wait(e, op);
+	else
+		(void)leave_the_silent(e, op);
 }
 
 void prepare_timeout(struct engine *e, struct op *op)
@@ -499,6 +504,6 @@ void prepare_timeout(struct engine *e, struct op *op)
 		goal_failed(e, op, OUT_UNKNOWN);
 	else if (round_best_uid(e, op, VERDICT_PROMISE, &uid) >= e->masters.majority)
 		prepared(e, op, uid);
-	else if (!resume_release(e, op))
-		retry_in_turn(e, op);
+	else if (!leave_the_silent(e, op))
+		op_timer(e, op, next_look_ns(e, op));
 }
