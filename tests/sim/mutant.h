@@ -67,6 +67,8 @@ enum mutant {
 	MUTANT_RELEASE_YOUNGER,   /* a release takes a lock that is younger than its request */
 	MUTANT_RELEASE_RESTARTS,  /* a release that was put off takes the sticky way */
 	MUTANT_RELEASE_OVERLOOKS, /* a master whose copy was removed cannot have taken a write */
+	MUTANT_SHORTEN_LEAVES,    /* a write that shortens only once begins anew beside a silent
+				     witness */
 	MUTANT_RELEASE_HASTY,     /* a RELEASE whose guard is outdated waits for no far master */
 	MUTANT_WRITE_HASTY, /* a PREPARE or ACCEPT that a rival has split waits for no far master */
 	MUTANT_WITNESS_SITS, /* an ACCEPT waits for a silent witness although another master could

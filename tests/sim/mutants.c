@@ -55,6 +55,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_YOUNGER] = "release-younger",
 	[MUTANT_RELEASE_RESTARTS] = "release-restarts",
 	[MUTANT_RELEASE_OVERLOOKS] = "release-overlooks",
+	[MUTANT_SHORTEN_LEAVES] = "shorten-leaves",
 	[MUTANT_RELEASE_HASTY] = "release-hasty",
 	[MUTANT_WRITE_HASTY] = "write-hasty",
 	[MUTANT_WITNESS_SITS] = "witness-sits",

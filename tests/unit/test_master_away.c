@@ -170,6 +170,28 @@ static void slow_write_is_waited_for(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the write begins anew, may not shorten a second time, and spreads the old end. */
+static void shortening_write_waits_for_its_witness(void **state)
+{
+	struct fixture *f = with_a_far_master(20);
+	uint64_t write = fixture_op(f, 2,
+		(struct op_request){.kind = OP_UPDATE,
+			.key = bytes_str("k"),
+			.value = bytes_str("v"),
+			.new_value = bytes_str("w"),
+			.has_ttl = true,
+			.ttl_ms = 5000,
+			.exact = true});
+	fixture_run_ms(f, 2);
+	fixture_pause(f, 1, true);
+	fixture_run_ms(f, 950);
+	fixture_pause(f, 1, false);
+	assert_int_equal(fixture_await(f, write), OUT_OK);
+	fixture_run_ms(f, 6000);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", 1000)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -182,6 +204,7 @@ int main(void)
 		cmocka_unit_test(release_waits_for_a_far_acknowledgement),
 		cmocka_unit_test(write_waits_for_a_far_promise),
 		cmocka_unit_test(slow_write_is_waited_for),
+		cmocka_unit_test(shortening_write_waits_for_its_witness),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

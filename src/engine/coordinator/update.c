@@ -372,12 +372,20 @@ static void retry_in_turn(struct engine *e, struct op *op)
 		op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
 
+/* This ACCEPT shortens the lease, and its repetition may not: it would spread the old end. */
+static bool shortens_once(const struct engine *e, const struct op *op)
+{
+	return op->state == OPS_ACCEPT && op->exact && op->accept == ACCEPT_NEW && op->b.seq == 0 &&
+	       !may_shorten_with(e, op, ACCEPT_OWN);
+}
+
 /* Only silent masters could still decide this round. A next one can do without them if a rival was
  * in the way, or if another master can be a witness. */
 static bool leave_the_silent(struct engine *e, struct op *op)
 {
 	uint16_t there = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
-	if (round_is_awaited(e, op) || count_bits(there) < e->masters.majority)
+	if (round_is_awaited(e, op) || count_bits(there) < e->masters.majority ||
+		shortens_once(e, op))
 		return false;
 	if (resume_release(e, op))
 		return true;
