@@ -215,6 +215,20 @@ class SavedLeases(TestCase):
         self.assertRegex(log, r"leases are not saved: tokens are \d+ s ahead of the clock|leases back")
         cluster.close()
 
+    def test_a_master_whose_disk_fails_in_a_change_says_what_its_stop_costs(self) -> None:
+        """Danger: the next start waits, and ballots jump, and no line of the log has told why."""
+        cluster = self.cluster_of(3)
+        self.hold(cluster[3])
+        replica = cluster.add_node()
+        os.unlink(os.path.join(cluster[3].state_dir, "node-3.state"))  # break_disk() would stop the log, too
+        with cluster[1].client() as client:
+            client.send("SETNODES", "MASTERS", 1, 2, 3, "REPLICAS", replica.id)
+            eventually(lambda: "cannot write" in cluster[3].log(), "node 3 cannot write the change")
+            self.assertEqual(cluster[3].terminate(), 0)
+        self.assertIn("leases are not saved: a change of the members is under way", cluster[3].log())
+        self.assertIn("cannot note the last token", cluster[3].log())
+        cluster.close()
+
 
 class TheFile(TestCase):
     """Nearly full nodes, and what else may be at its place."""
