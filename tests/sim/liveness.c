@@ -137,9 +137,15 @@ static bool is_served(struct world *w, unsigned i, uint64_t until)
 	return w->client[i].outcome == OUT_OK;
 }
 
+static uint64_t aborts_of(const struct world *w, unsigned id)
+{
+	return engine_counters(w->node[id].engine)->aborts;
+}
+
 /* First come, first served over all nodes: on streams, where no message overtakes another, and
  * where who is called can come before he is passed over. Who has the lock gives it up at its own
- * node, or lets it end. */
+ * node, or lets it end. A waiter whose attempt was refused in its turn may be overtaken
+ * (protocol.md 4). */
 static void in_order(struct world *w, uint64_t round_ns)
 {
 	unsigned node[6], k = (unsigned)below(w, w->keys), n = w->clients < 6 ? w->clients : 6;
@@ -156,14 +162,17 @@ static void in_order(struct world *w, uint64_t round_ns)
 			w, 0, node[0], k); /* who comes when it is free does not stand in line */
 	}
 	run_for(w, round_ns / 4);
+	bool was_refused = false; /* the waiter before */
 	for (unsigned i = 0; i < n && !w->over; i++) {
+		uint64_t aborts = aborts_of(w, node[i]);
 		if (!is_served(w, i, w->now + lease_ns * 5 / 4 + 2 * SEC))
 			violation(w, RUN_STUCK, "lost waiter: client %u for key %u", i, k);
-		else if (i > 0 && w->client[i].token < w->client[i - 1].token)
+		else if (i > 0 && !was_refused && w->client[i].token < w->client[i - 1].token)
 			violation(w, RUN_STUCK, "order: key %u went to client %u before client %u",
 				k, i, i - 1);
 		else if (client_believes(w, &w->client[i]))
 			probe_release(w, i, node[i], k);
+		was_refused = aborts_of(w, node[i]) != aborts;
 	}
 	run_for(w, round_ns);
 }
