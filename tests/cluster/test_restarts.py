@@ -65,8 +65,10 @@ class Restarts(TestCase):
                     self.assertGreater(began, until, "held twice")
                 else:
                     self.assertIsInstance(reply, RespError)
-                    # Who asks is told why, since when and for how long.
                     self.assertEqual(reply.word, "NOQUORUM", reply.text)
+                    if time.monotonic() >= until:
+                        break  # the masters may have begun to vote since its last attempt
+                    # Who asks is told why, since when and for how long.
                     self.assertRegex(
                         reply.text, r"this node was started \d+ s ago and does not vote yet")
                     refused = reply
