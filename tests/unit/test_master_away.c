@@ -58,6 +58,59 @@ static void release_goes_on_without_a_silent_master(void **state)
 	}
 }
 
+/* Node 1 looks for silent masters while it serves requests, here since @since_ms before the fault.
+ * Danger: a master that was heard just after a look is silent a look later, and the release has no
+ * time left to be sent again. */
+static void release_goes_on_whenever_the_power_fails(void **state)
+{
+	for (unsigned since_ms = 0; since_ms < 300; since_ms += 5) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_move_apart(f, 1);
+		assert_int_equal(
+			fixture_await(f, fixture_lock(f, 1, "k", "v", LONG_LEASE_MS)), OUT_OK);
+		fixture_run_ms(f, 1000);
+		fixture_lock(f, 1, "other", "v", LONG_LEASE_MS);
+		fixture_run_ms(f, since_ms);
+		fixture_lose(f, 3, 1, MSG_PREPARE);
+		fixture_update(f, 3, "k", "v", "w");
+		lose_power(f, 3);
+		fixture_run_ms(f, 1);
+		assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "v")), OUT_OK);
+		assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", 1000)), OUT_OK);
+		fixture_free(f);
+	}
+}
+
+/* The promise of master 2 has come too late for the last write, so it has learned that value. */
+static void release_goes_on_beside_a_learned_copy(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, 1);
+	f->way_ms[1][2] = f->way_ms[2][1] = f->way_ms[3][2] = f->way_ms[2][3] = 20;
+	assert_int_equal(fixture_await(f, fixture_lock(f, 3, "k", "u", LONG_LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 100);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
+	fixture_run_ms(f, 1000);
+	fixture_lose(f, 3, 1, MSG_PREPARE);
+	fixture_update(f, 3, "k", "v", "w");
+	fixture_run_ms(f, 21);
+	fixture_crash(f, 3);
+	release_frees_the_key(f);
+}
+
+/* Masters 2 and 3 have written the same value anew, and master 1 has heard nothing of that. */
+static void release_goes_on_over_a_renewal(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, 1);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "v", LONG_LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 1000);
+	f->cut[3][1] = true;
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "v", "v")), OUT_OK);
+	fixture_crash(f, 3);
+	release_frees_the_key(f);
+}
+
 /* Danger: the master that is away has made a majority for another value, which the release of the
  * old one then takes away. */
 static void release_does_not_go_on_over_a_write(void **state)
@@ -133,12 +186,14 @@ static void release_waits_for_a_far_promise(void **state)
 	release_frees_the_key(f);
 }
 
-/* Master 2 has missed the write, and refuses the guard. */
+/* Master 2 has missed a write of another value: it refuses the guard, and its promise does not
+ * count. */
 static void release_waits_for_a_far_acknowledgement(void **state)
 {
 	struct fixture *f = with_a_far_master(60);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "v", "u")), OUT_OK);
 	fixture_lose(f, 1, 2, MSG_ACCEPT);
-	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "v", "v")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
 	fixture_let_go(f);
 	release_frees_the_key(f);
 }
@@ -197,6 +252,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(release_goes_on_without_a_dead_master),
 		cmocka_unit_test(release_goes_on_without_a_silent_master),
+		cmocka_unit_test(release_goes_on_whenever_the_power_fails),
+		cmocka_unit_test(release_goes_on_beside_a_learned_copy),
+		cmocka_unit_test(release_goes_on_over_a_renewal),
 		cmocka_unit_test(release_does_not_go_on_over_a_write),
 		cmocka_unit_test(write_that_a_rival_has_split_begins_anew),
 		cmocka_unit_test(write_finds_another_witness),

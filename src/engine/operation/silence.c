@@ -61,23 +61,25 @@ static void ask(struct engine *e, uint8_t node)
 	send_node(e, node, &m);
 }
 
-static bool had_time(const struct engine *e, uint64_t asked_ns)
+static uint64_t answer_ns(const struct engine *e)
 {
 	uint64_t ns = look_ns(e), rtts_ns = ANSWER_RTTS * e->rtt_ns;
-	return e->now.slow_ns - asked_ns >= (ns > rtts_ns ? ns : rtts_ns);
+	return ns > rtts_ns ? ns : rtts_ns;
 }
 
-static void look_at(struct engine *e, uint8_t node)
+/* Returns when the master is to be asked or becomes silent, if it sends nothing until then. */
+static uint64_t look_at(struct engine *e, uint8_t node)
 {
 	struct master_silence *s = &e->silence;
-	bool asked = s->asked_ns[node] > s->heard_ns[node];
 	if (e->now.slow_ns - s->heard_ns[node] < look_ns(e))
-		return;
-	if (!asked)
+		return s->heard_ns[node] + look_ns(e);
+	if (s->asked_ns[node] <= s->heard_ns[node])
 		s->asked_ns[node] = e->now.slow_ns;
-	else if (!s->silent[node] && had_time(e, s->asked_ns[node]))
+	uint64_t silent_ns = s->asked_ns[node] + answer_ns(e);
+	if (!s->silent[node] && e->now.slow_ns >= silent_ns)
 		set_silent(e, node, true);
 	ask(e, node);
+	return s->silent[node] ? UINT64_MAX : silent_ns;
 }
 
 /* There was no operation, or this node stood still: what it asked before says nothing. */
@@ -96,9 +98,10 @@ void silence_tick(struct engine *e)
 	if (e->now.slow_ns > s->due_ns + look_ns(e))
 		begin_anew(e);
 	s->due_ns = e->now.slow_ns + look_ns(e);
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if ((e->masters.links_up & (1u << i)) != 0)
-			look_at(e, e->cfg.masters[i]);
+	for (unsigned left = e->masters.links_up; left != 0; left &= left - 1) {
+		uint64_t due_ns = look_at(e, e->cfg.masters[__builtin_ctz(left)]);
+		s->due_ns = due_ns < s->due_ns ? due_ns : s->due_ns;
+	}
 }
 
 uint64_t silence_next_ns(const struct engine *e)
