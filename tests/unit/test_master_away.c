@@ -111,6 +111,21 @@ static void release_goes_on_over_a_renewal(void **state)
 	release_frees_the_key(f);
 }
 
+/* Half of the others still have the value of before, and refuse the guard. */
+static void release_goes_on_beside_a_missed_write(void **state)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		struct fixture *f = fixture_new(n, fixture_one_slot);
+		fixture_lock_ok(f, 1, "k", "u", LONG_LEASE_MS);
+		for (unsigned id = 2; id <= n / 2 + 1; id++)
+			fixture_lose(f, 1, id, MSG_ACCEPT);
+		assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
+		fixture_let_go(f);
+		fixture_crash(f, n);
+		release_frees_the_key(f);
+	}
+}
+
 /* Danger: the master that is away has made a majority for another value, which the release of the
  * old one then takes away. */
 static void release_does_not_go_on_over_a_write(void **state)
@@ -186,15 +201,14 @@ static void release_waits_for_a_far_promise(void **state)
 	release_frees_the_key(f);
 }
 
-/* Master 2 has missed a write of another value: it refuses the guard, and its promise does not
- * count. */
+/* Master 2 has missed the write, and refuses the guard. Its promise would be lost. */
 static void release_waits_for_a_far_acknowledgement(void **state)
 {
 	struct fixture *f = with_a_far_master(60);
-	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "v", "u")), OUT_OK);
 	fixture_lose(f, 1, 2, MSG_ACCEPT);
-	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "v", "v")), OUT_OK);
 	fixture_let_go(f);
+	fixture_lose(f, 1, 2, MSG_PREPARE);
 	release_frees_the_key(f);
 }
 
@@ -255,6 +269,7 @@ int main(void)
 		cmocka_unit_test(release_goes_on_whenever_the_power_fails),
 		cmocka_unit_test(release_goes_on_beside_a_learned_copy),
 		cmocka_unit_test(release_goes_on_over_a_renewal),
+		cmocka_unit_test(release_goes_on_beside_a_missed_write),
 		cmocka_unit_test(release_does_not_go_on_over_a_write),
 		cmocka_unit_test(write_that_a_rival_has_split_begins_anew),
 		cmocka_unit_test(write_finds_another_witness),

@@ -114,6 +114,8 @@ void release_send(
 	op->uid = uid;
 	op->b = guard;
 	op->base_op = base_op;
+	if (op->removed == 0)
+		op->base_guard = guard;
 	op->t0_ns = e->now.fast_ns;
 	op->t0_slow_ns = e->now.slow_ns;
 	struct msg m = {.type = MSG_RELEASE, .uid = uid, .b = guard, .op_id = op->op_id};

@@ -31,12 +31,6 @@ static bool is_original(uint64_t op_id)
 	return op_id % 2 == 0;
 }
 
-/* Do the names of two writes to one instance tell that they have left the same value? */
-static bool has_same_value(uint64_t op_id, uint64_t other_op_id)
-{
-	return op_id == other_op_id || (is_original(op_id) && is_original(other_op_id));
-}
-
 /* The writers of a value are a majority that a RELEASE of the value before cannot touch, so they
  * have to keep the lease for as long as any of those who were promised it under that value: the
  * copies of others may be taken away (protocol.md 2.6; simulator, seed 5143). */
@@ -285,11 +279,19 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	}
 }
 
+/* Does this promise show that its master has accepted no other value since the RELEASE compared?
+ * It has nothing later than the guard, or the write that was compared, or both are original. */
+static bool has_no_later_value(const struct op *op, const struct answer *a)
+{
+	return version_cmp(a->b, op->base_guard) <= 0 || a->op_id == op->base_op ||
+	       (is_original(a->op_id) && is_original(op->base_op));
+}
+
 /* A RELEASE has taken some copies away, and prepares again. Has nobody written over the value
  * meanwhile? A write needs a majority, and none of it is among those whose copy this RELEASE took
- * nor among those that still have the value it was compared with. The others may have accepted one
- * and then seen the lease end. So may a master that has repaired the key: that takes T_wait, and
- * the word of a blocking set. */
+ * nor among those that have no later value. The others may have accepted one and then seen the
+ * lease end. So may a master that has repaired the key: that takes T_wait, and the word of a
+ * blocking set. */
 static bool is_unchanged(const struct engine *e, const struct op *op)
 {
 	uint16_t removed = e->now.fast_ns - op->asked_fast_ns < e->attempt_ns ? op->removed : 0;
@@ -297,7 +299,7 @@ static bool is_unchanged(const struct engine *e, const struct op *op)
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
 		const struct answer *a = &op->answers[i];
 		bool same = op->verdicts[i] == VERDICT_PROMISE && ballot_eq(a->uid, op->uid) &&
-			    has_same_value(a->op_id, op->base_op);
+			    has_no_later_value(op, a);
 		others += !same && !(removed & (1u << i));
 	}
 	return others < e->masters.blocking;

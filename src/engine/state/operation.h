@@ -127,9 +127,12 @@ struct op {
 	uint32_t run_next;      /* op index + 1 */
 	uint64_t seal_n;
 	uint64_t op_id;
-	uint64_t base_op;       /* the record that was compared: by UPDATE for its first ACCEPT, by
-				 * RELEASE for the last round of it; and ... */
-	struct ballot base_uid; /* ... UPDATE: the instance */
+	uint64_t base_op; /* the record that was compared: by UPDATE for its first ACCEPT, by
+			   * RELEASE for the last round of it; and ... */
+	union {
+		struct ballot base_uid;    /* ... UPDATE: the instance */
+		struct version base_guard; /* ... RELEASE: the guard that first removed a copy */
+	};
 	uint64_t backoff_ns;
 	uint64_t place;   /* LOCK WAIT: in line, over all nodes */
 	struct version b; /* running PREPARE/ACCEPT ballot, or guard */
