@@ -279,8 +279,9 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 	}
 }
 
-/* Does this promise show that its master has accepted no other value since the RELEASE compared?
- * It has nothing later than the guard, or the write that was compared, or both are original. */
+/* Does this promise show that its master is no witness of a later value than the RELEASE compared?
+ * It has the write that was compared, or both are original, or its version is not above the guard:
+ * who promised the guard keeps any other write up to it from a majority. */
 static bool has_no_later_value(const struct op *op, const struct answer *a)
 {
 	return version_cmp(a->b, op->base_guard) <= 0 || a->op_id == op->base_op ||
