@@ -74,7 +74,7 @@ static void lock_everything(struct world *w, uint64_t round_ns)
 static void keep_until_healed(struct world *w, unsigned home, unsigned k, uint64_t round_ns)
 {
 	const struct engine_config *c = &w->node[1].cfg;
-	uint64_t until = w->now + 3 * c->attempt_ms * MS + 8 * round_ns + SEC;
+	uint64_t until = w->now + 3 * MS * c->attempt_ms + 8 * round_ns + SEC;
 	while (w->now < until && !w->over) {
 		probe_extend(w, 0, home, k);
 		run_for(w, c->max_lease_ms * MS / 3);
@@ -148,7 +148,8 @@ static uint64_t aborts_of(const struct world *w, unsigned id)
  * (protocol.md 4). */
 static void in_order(struct world *w, uint64_t round_ns)
 {
-	unsigned node[6], k = (unsigned)below(w, w->keys), n = w->clients < 6 ? w->clients : 6;
+	unsigned node[6] = {0};
+	unsigned k = (unsigned)below(w, w->keys), n = w->clients < 6 ? w->clients : 6;
 	/* Places are of hybrid clocks, which differ until the next heartbeat. */
 	uint64_t gap_ns = HEARTBEAT_MS * MS + round_ns / 4, lease_ns = probe_longest_ms(w) * MS;
 	if (!w->shard_level || w->swarm.delay_ns + w->swarm.jitter_ns > 10 * MS ||
@@ -251,7 +252,7 @@ static void nothing_is_missed(struct world *w, uint64_t round_ns)
 		/* A ceiling that is being raised just then, while one is away, is no quorum. */
 		w->client[0].outcome = OUT_NOQUORUM;
 		for (unsigned i = 0; i < 3 && !w->over && w->client[0].outcome != OUT_OK; i++) {
-			run_for(w, i * 3 * c->attempt_ms * MS);
+			run_for(w, 3 * MS * c->attempt_ms * i);
 			probe_lock(w, 0, home, k, 0, probe_longest_ms(w));
 			run_for(w, step_ns);
 		}
@@ -271,7 +272,7 @@ static void no_promise_stays(struct world *w, uint64_t round_ns)
 	unsigned k = (unsigned)below(w, w->keys), rivals = w->clients < 6 ? w->clients : 6;
 	for (unsigned i = 0; i < rivals && !w->over; i++)
 		probe_lock(w, i, 1 + i % w->nodes, k, 0, probe_longest_ms(w));
-	run_for(w, round_ns + 12 * w->node[1].cfg.attempt_ms * MS);
+	run_for(w, round_ns + 12 * MS * w->node[1].cfg.attempt_ms);
 	for (unsigned id = 1; id <= w->nodes && !w->over; id++) {
 		struct engine_stats s;
 		engine_stats(w->node[id].engine, &s);
