@@ -51,11 +51,13 @@ enum mutant {
 	MUTANT_RELEASE_REFUSED,       /* ... or its double, since all masters have answered */
 	MUTANT_RELEASE_NOTFOUND,      /* NOTFOUND before all masters have answered */
 	MUTANT_RENEW_ONCE,            /* LOCK IDEMPOTENT tries for a new ballot only once */
-	MUTANT_HELD_UNCOMPARED,       /* LOCK IDEMPOTENT says "held" of what may be its own */
-	MUTANT_VOTE_UNWATCHED,        /* watchers do not look when a slot votes anew */
-	MUTANT_SHORTEN_TWICE,         /* a new value that is written once more shortens again */
-	MUTANT_SHORTEN_HASTY,         /* a SHORTEN does not wait for slower masters */
-	MUTANT_EXTEND_UNDECIDED,      /* NOTOWNER because of half a write */
+	MUTANT_RENEW_EARLIER, /* a ballot for an earlier lock counts when a waiter takes up the next
+			       */
+	MUTANT_HELD_UNCOMPARED,   /* LOCK IDEMPOTENT says "held" of what may be its own */
+	MUTANT_VOTE_UNWATCHED,    /* watchers do not look when a slot votes anew */
+	MUTANT_SHORTEN_TWICE,     /* a new value that is written once more shortens again */
+	MUTANT_SHORTEN_HASTY,     /* a SHORTEN does not wait for slower masters */
+	MUTANT_EXTEND_UNDECIDED,  /* NOTOWNER because of half a write */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
 	MUTANT_RELEASE_SLOW,      /* it is first repeated after T_att */

@@ -74,6 +74,41 @@ static void test_late_release_does_not_end_a_lock_that_a_script_has_taken_up(voi
 	}
 }
 
+static bool lose_extend_after_accept(
+	struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	bool *accepted = f->lose_arg;
+	*accepted = *accepted || m->type == MSG_ACCEPT;
+	return *accepted && m->type == MSG_EXTEND;
+}
+
+/* A waiter has written its ballot when the one before it leaves, and begins anew. The danger: it
+ * takes up the next lock of its value without a ballot. */
+static void test_ballot_for_an_earlier_lock_is_not_that_of_the_waiter(void **state)
+{
+	(void)state;
+	bool accepted = false;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	uint64_t first = fixture_lock_wait(f, 2, "a", "first", 30000, 30000);
+	f->lose = lose_extend_after_accept;
+	f->lose_arg = &accepted;
+	uint64_t tag = fixture_lock_idempotent(f, 2, "a", "x", 30000, 30000);
+	assert_true(accepted);
+	f->lose = NULL;
+	fixture_lose(f, 2, 0, MSG_TRYLOCK);
+	fixture_cancel(f, 2, first);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "x")), OUT_OK);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	fixture_let_go(f);
+	fixture_delay(f, 1, 0, MSG_RELEASE);
+	(void)fixture_release(f, 1, "a", "x");
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	fixture_let_go(f);
+	assert_int_not_equal(fixture_lock_at_last(f, 3, "a", "y", 30000), OUT_OK);
+	fixture_free(f);
+}
+
 /* The danger: a waiter has finished a write of another holder, and takes that for its own ballot.
  */
 static void test_ballot_for_another_value_is_not_that_of_the_waiter(void **state)
@@ -308,6 +343,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_late_release_does_not_end_a_lock_that_was_taken_up_again),
 		cmocka_unit_test(test_late_release_does_not_end_a_lock_that_a_script_has_taken_up),
+		cmocka_unit_test(test_ballot_for_an_earlier_lock_is_not_that_of_the_waiter),
 		cmocka_unit_test(test_ballot_for_another_value_is_not_that_of_the_waiter),
 		cmocka_unit_test(test_lock_is_taken_up_under_a_new_ballot_at_the_second_try),
 		cmocka_unit_test(test_double_of_a_refused_release_does_not_land_after_unknown),

@@ -318,6 +318,7 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 {
 	if (op->idempotent && e->now.fast_ns < op->deadline_ns) {
 		op->adopting = true;
+		op->renewed = false; /* what it has written before may be another lock */
 		(void)round_best_uid(e, op, VERDICT_HELD, &op->uid);
 		op_go(e, op, OPS_EXTEND);
 	} else if (!op->wait || e->now.fast_ns >= lock_wait_until_ns(e, op)) {
@@ -563,7 +564,7 @@ void lock_adopted(struct engine *e, struct op *op)
 {
 	CHECK_SLOW(op->adopting && op->idempotent);
 	enum outcome outcome = (enum outcome)op->adopted;
-	op->adopting = op->renewed = false; /* what it has written was not its own lock */
+	op->adopting = false;
 	if (op->orphan) {
 		op_free(e, op);
 		return;
