@@ -128,7 +128,9 @@ enum mutant {
 	MUTANT_NEWCOMER_FIRST, /* a holder that asks again overtakes the woken waiter */
 	MUTANT_HANDED_STAYS,   /* each attempt after a hand-over passes for one */
 	MUTANT_STAND_LATE,     /* a late STAND takes the ticket of the next waiter */
-	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
+	MUTANT_TICKET_SPENT, /* another client's attempt that fails uses up the ticket of its node's
+				waiter */
+	MUTANT_OWNER_SILENT, /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,       /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */
@@ -198,6 +200,8 @@ enum mutant {
 	MUTANT_REPORT_TOLD,   /* a master reports what others have reported to it */
 	MUTANT_LEARN_REVIVES, /* what was released while a slot is learnt comes back */
 	MUTANT_NOTE_STAYS,    /* the note of an ABORT outlives the promise, and ends a lock */
+	MUTANT_NOTE_UNWOKEN,  /* a master drops a lock whose release it has noted, and wakes no
+				 waiter */
 	MUTANT_OWN_ACCEPTED,  /* a master's own value stays accepted below a reported ballot */
 	MUTANT_JOINER_VOTES,  /* a new master votes with nothing in its memory */
 	MUTANT_REMOVED_VOTES, /* a master that was removed votes on */

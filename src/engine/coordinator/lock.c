@@ -206,8 +206,7 @@ static void grant(struct engine *e, struct op *op, unsigned votes)
 		return;
 	}
 	e->stats.granted++;
-	if (!op->in_queue)
-		ticket_used(e, op);
+	ticket_used(e, op);
 	struct result *r = op_reply(e, op, OUT_OK);
 	r->token = op->uid.n;
 	r->valid_ms = lease_valid_ms(e, op);
@@ -408,6 +407,7 @@ static void go_behind(struct engine *e, struct op *op)
 static void failed(struct engine *e, struct op *op)
 {
 	attempt_ends(e, op);
+	ticket_used(e, op);
 	if (op->orphan) {
 		withdraw(e, op);
 		op_free(e, op);

@@ -66,9 +66,9 @@ void ticket_taken(struct engine *e, const struct msg *m);
 void ticket_woken(struct engine *e, uint8_t from, const struct msg *m);
 /* The waiter leaves without the lock: the queue owner may wake the next one. */
 void ticket_give_back(struct engine *e, const struct op *op);
-/* Another client of this node has the lock, without having waited: the ticket of the first waiter
- * counts as used. */
-void ticket_used(struct engine *e, const struct op *granted);
+/* The attempt of @op is over. If its client does not wait, the queue owner may have taken it for
+ * that of the first waiter of this node. So that one takes its ticket again. */
+void ticket_used(struct engine *e, const struct op *op);
 /* A RELEASE leaves this node. If the first waiter of all nodes is here, it tries right behind it.
  */
 void ticket_hand_over(struct engine *e, uint64_t hash, struct bytes key);

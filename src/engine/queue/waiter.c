@@ -231,11 +231,11 @@ void ticket_hand_over(struct engine *e, uint64_t hash, struct bytes key)
 	}
 }
 
-void ticket_used(struct engine *e, const struct op *granted)
+void ticket_used(struct engine *e, const struct op *op)
 {
-	struct op *head = queue_head_of(e, granted->hash, op_key(e, granted));
+	struct op *head = op->in_queue ? NULL : queue_head_of(e, op->hash, op_key(e, op));
 	if (head != NULL && head->state == OPS_LOCK_PARKED && !head->in_run)
-		lock_park(e, head, granted->ttl_ms * NS_PER_MS);
+		lock_park(e, head, op->ttl_ms * NS_PER_MS);
 }
 
 /* The waiter has moved on from @master, which does not know all earlier tickets. But a queue owner
