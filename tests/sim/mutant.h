@@ -78,8 +78,15 @@ enum mutant {
 	MUTANT_WRITE_SITS,   /* a PREPARE or ACCEPT that a rival has split waits for a silent master
 			      */
 	MUTANT_RELEASE_SITS, /* a RELEASE whose guard is outdated waits for a silent master */
-	MUTANT_RELEASE_HEEDLESS, /* a RELEASE that has removed copies goes on, whatever was written
-				  */
+	MUTANT_RELEASE_HEEDLESS,  /* a RELEASE that has removed copies goes on, whatever was written
+				   */
+	MUTANT_SILENCE_LATE,      /* a master becomes silent only at the next regular look */
+	MUTANT_RELEASE_UNLEARNED, /* a RELEASE that has removed copies counts no promise of a
+				     learned copy */
+	MUTANT_RELEASE_UNRENEWED, /* a RELEASE that has removed copies counts no promise with a
+				     renewal of its value */
+	MUTANT_RELEASE_GUARDLESS, /* a RELEASE that has removed copies counts no promise with an
+				     earlier write */
 	MUTANT_RELEASE_HALVED,  /* a RELEASE that has removed copies needs a majority of promises */
 	MUTANT_BREAK_ANY,       /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,  /* one that was not taken is released, whoever has adopted it */
