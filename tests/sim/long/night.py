@@ -2,7 +2,8 @@
 """Run the random simulator on all cores: 544,000 seeds in 17 ways, a night of one core.
 
 night-engine.txt and night-shard.txt beside this file note each part that has passed. A later call goes on with the
-parts that are left. When the sources of a level or the simulator change, its record begins anew.
+parts that are left. When the sources of a level change, its record begins anew. Remove both files when a judge has
+become stricter.
 """
 import sys
 
@@ -11,10 +12,9 @@ import sittings
 BUILD, TARGET = "build-night", "tests/sim/sim"
 ROUNDS = 16
 RUNS = 2000  # of a part: some two minutes
-SIMULATOR_SOURCES = (*sittings.ENGINE_SOURCES, "tests/sim/releases/*.[ch]", "tests/sim/releases/unpack.py")
 SOURCES = {
-    "engine": SIMULATOR_SOURCES,
-    "shard": (*SIMULATOR_SOURCES, "src/acl/*.[ch]", "src/env/*.h", "src/frontend/*.[ch]", "src/mail/*.[ch]",
+    "engine": sittings.ENGINE_SOURCES,
+    "shard": (*sittings.ENGINE_SOURCES, "src/acl/*.[ch]", "src/env/*.h", "src/frontend/*.[ch]", "src/mail/*.[ch]",
               "src/shard/**/*.[ch]", "src/transport/links.h", "src/transport/peers*.[ch]", "src/wire/*.[ch]"),
 }
 WAYS = (

@@ -2,7 +2,7 @@
 """Run every pair of faults in every scenario, on all cores.
 
 pairs.txt beside this file notes each part that has passed. A later call goes on with the parts that are left. When the
-engine or the simulator changes, all begins anew.
+engine or tests/sim/place changes, all begins anew. Remove the file when another judge has become stricter.
 """
 import sys
 
@@ -10,8 +10,7 @@ import sittings
 
 BUILD, TARGET = "build-pairs", "tests/sim/place"
 PLACE = f"{BUILD}/{TARGET}"
-SOURCES = (*sittings.ENGINE_SOURCES, "tests/sim/mutants.patch", "tests/sim/place/*.[ch]",
-           "tests/sim/place/small_limits.py")
+SOURCES = (*sittings.ENGINE_SOURCES, "tests/sim/place/*.[ch]", "tests/sim/place/small_limits.py")
 TRAINING = ("--masters", "5", "--scenario", "queue,restart,replace,grow", "--depth", "2", "--seconds", "3")
 PART_POINTS_SQUARED = 40000  # a few minutes
 
