@@ -137,7 +137,9 @@ enum mutant {
 	MUTANT_STAND_LATE,     /* a late STAND takes the ticket of the next waiter */
 	MUTANT_TICKET_SPENT, /* another client's attempt that fails uses up the ticket of its node's
 				waiter */
-	MUTANT_OWNER_SILENT, /* a master that has lost its power keeps its queues */
+	MUTANT_REMIND_UNWOKEN, /* a queue owner that has a lock wakes no waiter on its reminder */
+	MUTANT_REMIND_NEVER,   /* a waiter does not repeat a STAND that was answered */
+	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,       /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */

@@ -1,30 +1,13 @@
 /* The queue owner loses sight of a lock or of a ticket. Danger: the key is free, and its waiter
- * sleeps until it tries by itself, 10 s later. */
-#include "cluster_fixture.h"
+ * sleeps on. */
+#include "waiter_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdio.h>
 
 #include <cmocka.h>
 
-#include "base/hash.h"
-
-enum { SLOTS = 64, KEY_BYTES = 16, TTL_MS = 30000, WAIT_MS = 60000, SERVED_MS = 200 };
-
-/* A key of @slot whose queue owner is node 1, whichever of nodes 1 to 4 are masters. */
-static void find_key(char ret[KEY_BYTES], unsigned slot)
-{
-	for (unsigned i = 0;; i++) {
-		snprintf(ret, KEY_BYTES, "k%u", i);
-		uint64_t hash = hash_bytes(bytes_str(ret));
-		bool fits = hash_slot(hash, SLOTS) == slot;
-		for (unsigned id = 2; id <= 4; id++)
-			fits = fits && hash_mix(hash, 1) > hash_mix(hash, id);
-		if (fits)
-			return;
-	}
-}
+enum { TTL_MS = 30000, WAIT_MS = 60000, SERVED_MS = 200 };
 
 /* The queue owner acts by a change before the others, and misses a release. It notes the repetition
  * before it comes to the slot. Then the node that has released dies. */
@@ -32,14 +15,11 @@ static void noted_release_wakes_the_waiter(void **state)
 {
 	(void)state;
 	enum { NEW_MASTER = 4, RELEASER = 5, WAY_MS = 10 };
-	char key[KEY_BYTES];
-	find_key(key, SLOTS - 1);
+	const char *key = key_of_node_1();
 	struct fixture *f = fixture_new_masters(RELEASER, 3, NULL);
 	struct engine_members before = fixture_members(f, 1);
 	struct engine_members after = fixture_next(&before, NEW_MASTER, 0);
-	for (unsigned from = 1; from <= RELEASER; from++)
-		for (unsigned to = 1; to <= RELEASER; to++)
-			f->way_ms[from][to] = WAY_MS;
+	set_all_ways(f, WAY_MS);
 	assert_int_equal(
 		fixture_await(f, fixture_lock(f, RELEASER, key, "holder", TTL_MS)), OUT_OK);
 	fixture_run_ms(f, 100);
@@ -70,10 +50,9 @@ static bool lose_first_turn(struct fixture *f, uint8_t from, uint8_t to, const s
 static void refused_client_leaves_the_waiter_its_ticket(void **state)
 {
 	(void)state;
-	enum { SHORT_MS = 1000, WAY_MS = 5, BEFORE_MS = 50 };
-	char key[KEY_BYTES];
+	enum { SHORT_MS = 500, WAY_MS = 5, BEFORE_MS = 50 };
+	const char *key = key_of_node_1();
 	unsigned turns = 0;
-	find_key(key, 0);
 	struct fixture *f = fixture_new(3, NULL);
 	for (unsigned id = 2; id <= 3; id++)
 		f->way_ms[1][id] = WAY_MS;

@@ -247,6 +247,7 @@ void ticket_expect_next(struct engine *e, struct op *op)
 	if (op->timer_ns <= due_ns)
 		return;
 	op->looking = true;
+	op->looks = 1; /* this is no reminder */
 	op_timer(e, op, due_ns);
 }
 
@@ -269,6 +270,15 @@ void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool en
 void ticket_wake_next(struct engine *e, uint64_t hash, struct bytes key)
 {
 	if (may_be_free(e, hash, key))
+		queue_wake_first(e, hash, key, false);
+}
+
+void ticket_remind(struct engine *e, uint64_t hash, struct bytes key, uint64_t place)
+{
+	const struct op *head = queue_head_of(e, hash, key);
+	bool is_first = (head == NULL || head->place >= place) &&
+			first_of(e, hash, key, place, false, false) == NULL;
+	if ((is_first && end_is_noticed(e, hash, key)) || may_be_free(e, hash, key))
 		queue_wake_first(e, hash, key, false);
 }
 
@@ -358,7 +368,9 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 	look_again(e, t);
 	if (planned_ns != 0 && planned_ns < t->due_ns) /* repetitions must not put off a look */
 		due_at(e, t, planned_ns);
-	if (moves_up || (m->flags & MSG_UNTRIED))
+	if (m->req == 0)
+		ticket_remind(e, hash, m->key, m->n);
+	else if (moves_up || (m->flags & MSG_UNTRIED))
 		ticket_wake_next(e, hash, m->key);
 }
 

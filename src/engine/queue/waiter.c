@@ -8,6 +8,7 @@ enum {
 	ASK_AGAIN_MS = 50,  /* STAND without an answer is first repeated after this, or ... */
 	ASK_AGAIN_RTTS = 4, /* ... so many round trips */
 	MOVES_MAX = 3,      /* where masters fall silent and speak again */
+	REMIND_LOADS = 100, /* so that a thread sends a thousand reminders a second at most */
 };
 
 uint64_t lock_wait_until_ns(const struct engine *e, const struct op *op)
@@ -27,12 +28,16 @@ static uint64_t try_due_ns(const struct engine *e, const struct op *op)
 	return op->try_ns < until_ns ? op->try_ns : until_ns;
 }
 
-/* Where the lock has ended at this node, the queue owner may have missed that: ask_owner(). */
+/* Where the lock has ended at this node, the queue owner may have missed that: ask_owner(). Else
+ * the waiter only reminds it now and then. */
 static void wait_for_turn(struct engine *e, struct op *op)
 {
-	uint64_t ask_ns = e->now.fast_ns + round_again_ns(e), due_ns = try_due_ns(e, op);
-	op->looking = op->has_ticket && op->saw_end && ask_ns < due_ns;
-	op_timer(e, op, op->looking ? ask_ns : due_ns);
+	uint64_t pause_ns = op->has_ticket && op->saw_end
+				    ? round_again_ns(e)
+				    : POLL_MS * NS_PER_MS + REMIND_LOADS * repeat_load_ns(e);
+	uint64_t look_ns = e->now.fast_ns + pause_ns, due_ns = try_due_ns(e, op);
+	op->looking = (op->has_ticket || op->owner == e->cfg.self) && look_ns < due_ns;
+	op_timer(e, op, op->looking ? look_ns : due_ns);
 }
 
 /* The waiter does not just try: the owner may be waiting for a far node that came before. */
@@ -90,6 +95,7 @@ static void ask_again_after(struct engine *e, struct op *op, uint64_t again_ns)
 	op_timer(e, op, op->looking ? e->now.fast_ns + again_ns : op->try_ns);
 }
 
+/* With a ticket it is a reminder, and wants no answer. */
 static void stand(struct engine *e, const struct op *op)
 {
 	struct msg m = {.type = MSG_STAND,
@@ -98,7 +104,7 @@ static void stand(struct engine *e, const struct op *op)
 		.key = op_key(e, op),
 		.n = op->place,
 		.remaining_ns = lock_wait_until_ns(e, op) - e->now.fast_ns,
-		.req = (uint64_t)op->round << 32 | (op->index + 1)};
+		.req = op->has_ticket ? 0 : (uint64_t)op->round << 32 | (op->index + 1)};
 	send_node(e, op->owner, &m);
 }
 
@@ -107,19 +113,24 @@ bool ticket_look(struct engine *e, struct op *op)
 	if (!op->looking)
 		return false;
 	op->looking = false;
-	if (op->has_ticket) {
+	if (op->has_ticket && op->saw_end) {
 		ask_owner(e, op);
-		return true;
-	}
-	if (op->owner != e->cfg.self) {
+	} else if (op->has_ticket) {
+		wait_for_turn(e, op);
+		stand(e, op);
+	} else if (op->owner != e->cfg.self) {
 		/* The message was lost, or its answer. */
 		ask_again_after(e, op, round_again_ns(e));
 		stand(e, op);
-		return true;
+	} else {
+		bool has_rested = op->looks == 0;
+		look_as_owner(e, op);
+		/* Perhaps it is the first itself. */
+		if (has_rested)
+			ticket_remind(e, op->hash, op_key(e, op), op->place);
+		else
+			ticket_wake_next(e, op->hash, op_key(e, op));
 	}
-	look_as_owner(e, op);
-	/* Perhaps it is the first itself. */
-	ticket_wake_next(e, op->hash, op_key(e, op));
 	return true;
 }
 

@@ -47,8 +47,9 @@ enum {
 	BACKGROUND_SEGMENTS = 2, /* settled in one go at leisure */
 	REPAIRS_SPARE = 16,      /* a heal pass asks for no more when a 16th of its room is left */
 	REPAIRS_HINTED = 4,      /* clients who extend what is not there get a quarter of it */
-	POLL_MS = 1000,          /* a waiter without a ticket tries by itself that often */
-	PROMISE_CAP_MS = 50,     /* T_prom */
+	POLL_MS = 1000,      /* so often a waiter tries by itself, or reminds the queue owner of its
+				ticket */
+	PROMISE_CAP_MS = 50, /* T_prom */
 	RTT_START_NS = 1000000,
 	PART_ALIGN = 4096, /* each part of an engine's memory begins on a page of its own */
 };
