@@ -141,18 +141,19 @@ enum mutant {
 	MUTANT_REMIND_NEVER,   /* a waiter does not repeat a STAND that was answered */
 	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
-	MUTANT_QUERY_ONE,       /* one master is enough to delete a promise */
-	MUTANT_QUERY_UNSEALED,  /* ... though it may grant it yet, and T_promise is short */
-	MUTANT_QUERY_SHADOW,    /* a shadow is no holder */
-	MUTANT_QUERY_RESYNC,    /* nor is a master that knows nothing */
-	MUTANT_QUERY_TRUSTED,   /* a promise that its coordinator confirms is not verified */
-	MUTANT_QUERY_FORGETS,   /* the deletion keeps no floor */
-	MUTANT_QUERY_NEVER,     /* nobody asks, and no abort is sent */
-	MUTANT_DOUBT_UNASKED,   /* a doubt about several instances is not verified */
-	MUTANT_DOUBT_LAST_ONLY, /* it ends although one of them is held */
-	MUTANT_DOUBT_HASTY,     /* a master is active before it has verified its doubts */
-	MUTANT_VERIFY_SHORT,    /* a verification takes over no later end */
-	MUTANT_PASS_ON_NEVER,   /* the promise of a coordinator that died stays where it is */
+	MUTANT_QUERY_ONE,        /* one master is enough to delete a promise */
+	MUTANT_QUERY_UNSEALED,   /* ... though it may grant it yet, and T_promise is short */
+	MUTANT_QUERY_SHADOW,     /* a shadow is no holder */
+	MUTANT_QUERY_RESYNC,     /* nor is a master that knows nothing */
+	MUTANT_QUERY_TRUSTED,    /* a promise that its coordinator confirms is not verified */
+	MUTANT_QUERY_FORGETS,    /* the deletion keeps no floor */
+	MUTANT_QUERY_NEVER,      /* nobody asks, and no abort is sent */
+	MUTANT_DOUBT_UNASKED,    /* a doubt about several instances is not verified */
+	MUTANT_DOUBT_LAST_ONLY,  /* it ends although one of them is held */
+	MUTANT_DOUBT_HASTY,      /* a master is active before it has verified its doubts */
+	MUTANT_VERIFY_SHORT,     /* a verification takes over no later end */
+	MUTANT_PASS_ON_NEVER,    /* the promise of a coordinator that died stays where it is */
+	MUTANT_PASS_ON_VERIFIED, /* a master that verifies a young lock does not pass its vote on */
 	/* restart, 2.8 */
 	MUTANT_RESTART_VOTES,        /* a restarted master votes at once, with nothing */
 	MUTANT_RESTART_NO_WAIT,      /* T_wait */

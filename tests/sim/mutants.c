@@ -130,6 +130,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_DOUBT_HASTY] = "doubt-hasty",
 	[MUTANT_VERIFY_SHORT] = "verify-short",
 	[MUTANT_PASS_ON_NEVER] = "pass-on-never",
+	[MUTANT_PASS_ON_VERIFIED] = "pass-on-verified",
 	[MUTANT_RESTART_VOTES] = "restart-votes",
 	[MUTANT_RESTART_NO_WAIT] = "restart-no-wait",
 	[MUTANT_QUARANTINE_NONE] = "quarantine-none",

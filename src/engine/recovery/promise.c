@@ -168,12 +168,13 @@ static uint16_t still_linked(const struct engine *e, const struct lease *l)
 
 void promise_pass_on(struct engine *e, uint32_t ref)
 {
-	const struct lease *l = lease_at(e, ref);
+	struct lease *l = lease_at(e, ref);
 	bool late = lease_held_ns(l, &e->now) > e->attempt_ns / 2;
 	bool written = !lease_has_first_value(e, l); /* a TRYLOCK carries the first value */
-	if (!lease_is_live(l) || (l->flags & (LEASE_PASSED | LEASE_ASKED)) || late || written ||
+	if (!lease_is_live(l) || (l->flags & LEASE_PASSED) || late || written ||
 		!has_lost_coordinator(e, l))
 		return;
+	l->flags |= LEASE_PASSED;
 	uint64_t hash = hash_bytes(lease_key(l)),
 		 rest_ms = (l->end_ns - e->now.slow_ns) / NS_PER_MS + 1;
 	struct msg m = {

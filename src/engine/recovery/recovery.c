@@ -492,7 +492,8 @@ void recovery_give_up(struct engine *e, uint64_t floor_n)
 	e->recovery.restarted = false;
 	e->recovery.gave_up = true;
 	e->recovery.gave_up_n = floor_n;
-	e->masters.changed_ns = e->now.slow_ns;
+	if (!slots_all_vote(e)) /* then its waits for reports count from now */
+		e->masters.changed_ns = e->now.slow_ns;
 	for (unsigned i = 0; i < SLOT_JOBS; i++) {
 		struct slot_job *j = &e->recovery.jobs[i];
 		if (j->state == JOB_NONE || e->recovery.slot_state[j->slot] != SLOT_LEARNS)

@@ -299,6 +299,12 @@ void lease_verify(struct engine *e, uint32_t ref)
 	}
 	l->flags |= LEASE_VERIFY;
 	lease_rearm(e, ref);
+	/* A young vote may have to be passed on before that. */
+	uint64_t held_ns = lease_held_ns(l, &e->now), look_ns = e->attempt_ns / PASS_ON_PARTS;
+	if (held_ns < look_ns && e->now.slow_ns + look_ns - held_ns < l->end_ns) {
+		wheel_remove(&e->table.wheel, ref);
+		wheel_add(&e->table.wheel, ref, e->now.slow_ns + look_ns - held_ns);
+	}
 }
 
 uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct bytes value)
