@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "cluster_fixture.h"
+#include "engine/state/state.h"
 
 static uint64_t promises(const struct fixture *f, unsigned id)
 {
@@ -431,6 +432,33 @@ static void test_doubted_lock_is_looked_into_after_its_value_was_learnt(void **s
 	fixture_free(f);
 }
 
+/* Master 1 misses CONFIRMs and is cut off, so each of its probes asks about a promise. After a
+ * change of the masters reports make locks of these. Danger: it verifies nothing while they last.
+ */
+static void test_promise_that_is_reported_as_a_lock_frees_its_probe(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 4, 0);
+	fixture_lose(f, 2, 1, MSG_CONFIRM);
+	fixture_lock_ok(f, 2, "k", "x", 60000);
+	uint32_t unused = f->node[1].engine->recovery.probe_free;
+	for (unsigned id = 2; id <= 4; id++)
+		fixture_link(f, 1, id, false);
+	fixture_let_go(f);
+	fixture_run_ms(f, 4500);
+	assert_int_not_equal(f->node[1].engine->recovery.probe_free, unused);
+	for (unsigned id = 2; id <= 4; id++)
+		fixture_config(f, id, &after);
+	fixture_status(f, 4, NODE_RESYNC);
+	fixture_run_ms(f, 500);
+	fixture_config(f, 1, &after);
+	fixture_until_in_sync(f, &after);
+	fixture_run_ms(f, 5000);
+	assert_int_equal(f->node[1].engine->recovery.probe_free, unused);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -452,6 +480,7 @@ int main(void)
 		cmocka_unit_test(test_extend_heals_a_half_done_update),
 		cmocka_unit_test(test_promise_is_asked_about_after_a_change_of_the_masters),
 		cmocka_unit_test(test_doubted_lock_is_looked_into_after_its_value_was_learnt),
+		cmocka_unit_test(test_promise_that_is_reported_as_a_lock_frees_its_probe),
 	};
 	return cmocka_run_group_tests_name("engine_promises", tests, NULL, NULL);
 }

@@ -57,6 +57,9 @@ static struct buf empty_body(struct engine *e)
 static bool append(struct engine *e, const struct msg *m, const struct gathered *v, unsigned n,
 	struct buf *body, uint64_t *ret_cursor, uint64_t *floor_n)
 {
+	/* Once all masters vote, what a removed one has is a replica's copy, or left over. */
+	uint8_t state = e->recovery.slot_state[m->slot];
+	bool knows = state == SLOT_VOTES || state == SLOT_KEPT || state == SLOT_RETIRED;
 	for (unsigned i = 0; i < n; i++) {
 		const struct lease *l = lease_at(e, v[i].ref);
 		struct sync_entry s;
@@ -66,7 +69,7 @@ static bool append(struct engine *e, const struct msg *m, const struct gathered 
 		if (known || secret)
 			continue;
 		size_t before = body->len;
-		if (!lease_describe(e, l, &s)) {
+		if (!knows || !lease_describe(e, l, &s)) {
 			*floor_n = l->maxn > *floor_n ? l->maxn : *floor_n;
 			continue;
 		}

@@ -94,7 +94,8 @@ static uint16_t missing(const struct engine *e, const struct slot_job *j)
 	/* Links to those who acted by the change long before are only coming up. */
 	if (e->now.slow_ns < e->masters.changed_ns + e->attempt_ns / LINKS_PARTS)
 		there |= all_before(e);
-	for (unsigned i = 0; i < PEERS_MAX; i++)
+	/* Masters that start together all say for a moment that they have lost their memory. */
+	for (unsigned i = 0; i < PEERS_MAX && e->recovery.slot_voted[j->slot]; i++)
 		told |= (uint16_t)(j->pulls[i].forgot << i);
 	return (uint16_t)((peers_before(e) | there) & ~told);
 }
@@ -561,7 +562,7 @@ void recovery_config(struct engine *e, bool voted, bool changed)
 		memset(e->recovery.slot_voted, 0, sizeof e->recovery.slot_voted);
 		memset(e->recovery.jobs, 0, sizeof e->recovery.jobs);
 		e->recovery.in_background = true;
-		e->recovery.forgetting = false;
+		e->recovery.forgetting = e->recovery.gave_up = false;
 	}
 	if (e->cfg.replica)
 		e->recovery.forgetting = false; /* a slot is emptied before it is copied */

@@ -620,8 +620,10 @@ uint32_t lease_add_report(struct engine *e, uint64_t hash, uint32_t ref, const s
 	}
 	outlast(e, hash, ref, s->remaining_ns);
 	lease_raise_maxn(e, ref, s->maxn);
-	if ((l->flags & LEASE_UNCONFIRMED) && !(s->flags & SYNC_UNCONFIRMED))
+	if ((l->flags & LEASE_UNCONFIRMED) && !(s->flags & SYNC_UNCONFIRMED)) {
+		promise_drop_answers(e, l);
 		lease_flags(e, l, 0, LEASE_UNCONFIRMED | LEASE_ASKED | LEASE_SEALED);
+	}
 	l->reports++;
 	return ref;
 }

@@ -1,0 +1,132 @@
+/* The masters have changed once. Later all of them stop in good order, and start with their
+ * entries. Danger: they doubt a lock, and shut a free key or hold up the holder. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "wire/sync.h"
+
+enum { REMOVED = 4, TTL_MS = 60000 };
+
+static struct saved {
+	struct buf entries;
+	uint64_t top_n;
+} saved[NODES_MAX + 1];
+
+static void save_entry(void *arg, const struct sync_entry *held)
+{
+	assert_int_equal(sync_entry_encode(arg, held), 0);
+}
+
+static void stop(struct fixture *f, unsigned first, unsigned last)
+{
+	for (unsigned id = first; id <= last; id++) {
+		buf_init(&saved[id].entries, 0);
+		(void)engine_holds_nothing(f->node[id].engine, &saved[id].top_n);
+		engine_save(f->node[id].engine, save_entry, &saved[id].entries);
+		fixture_crash(f, id);
+	}
+}
+
+static void start(struct fixture *f, unsigned masters, unsigned apart_ms)
+{
+	for (unsigned id = 1; id <= masters; id++) {
+		struct bytes rest = bytes_of(saved[id].entries.data, saved[id].entries.len);
+		struct sync_entry held;
+		fixture_restart(f, id);
+		while (sync_entry_decode(&rest, &held) == 0)
+			assert_true(engine_restore(f->node[id].engine, &held));
+		free(saved[id].entries.data);
+	}
+	for (unsigned id = 1; id <= masters; id++) {
+		fixture_activate(f, id, saved[id].top_n);
+		fixture_run_ms(f, apart_ms);
+	}
+}
+
+static struct fixture *three_of_four(bool stays_as_replica)
+{
+	struct fixture *f = fixture_new_masters(REMOVED, REMOVED, fixture_one_slot);
+	struct engine_members before = fixture_members(f, 1);
+	struct engine_members after = fixture_next(&before, 0, REMOVED);
+	for (unsigned id = 1; id <= REMOVED; id++) {
+		after.replica = stays_as_replica && id == REMOVED;
+		fixture_config(f, id, &after);
+	}
+	fixture_until_in_sync(f, &after);
+	fixture_settled(f, REMOVED);
+	return f;
+}
+
+/* The first @early masters stop before the release. */
+static void release_and_restart(
+	struct fixture *f, unsigned masters, unsigned early, unsigned apart_ms)
+{
+	fixture_run_ms(f, 1000);
+	fixture_lock_ok(f, 2, "k", "holder", TTL_MS);
+	fixture_run_ms(f, 2000);
+	stop(f, 1, early);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "holder")), OUT_OK);
+	stop(f, early + 1, masters);
+	fixture_run_ms(f, 1000);
+	start(f, masters, apart_ms);
+	assert_int_equal(fixture_lock_at_last(f, 2, "k", "next", TTL_MS), OUT_OK);
+	fixture_free(f);
+}
+
+/* They stop before the replica has heard of the release. */
+static void copy_of_a_former_master_is_no_report(void **state)
+{
+	(void)state;
+	release_and_restart(three_of_four(true), 3, 0, 5);
+}
+
+/* Each says for a moment that it has lost its memory. */
+static void saved_copy_shuts_no_key_of_three(void **state)
+{
+	(void)state;
+	struct fixture *f = three_of_four(false);
+	fixture_crash(f, REMOVED);
+	release_and_restart(f, 3, 1, 200);
+}
+
+static void saved_copy_shuts_no_key_of_five(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(5, 4, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_change_masters(f, &m, 5, 0);
+	release_and_restart(f, 5, 1, 5);
+}
+
+static void master_that_is_added_again_doubts_no_old_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(2, 2, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
+	stop(f, 1, 2);
+	start(f, 2, 5);
+	fixture_run_ms(f, 5000);
+	fixture_change_masters(f, &m, 0, 2);
+	fixture_settled(f, 2);
+	fixture_run_ms(f, 5000);
+	fixture_change_masters(f, &m, 2, 0);
+	assert_true(fixture_is_ok(f, fixture_extend(f, 1, "k", "holder", TTL_MS)));
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(copy_of_a_former_master_is_no_report),
+		cmocka_unit_test(saved_copy_shuts_no_key_of_three),
+		cmocka_unit_test(saved_copy_shuts_no_key_of_five),
+		cmocka_unit_test(master_that_is_added_again_doubts_no_old_lock),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
