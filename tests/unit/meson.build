@@ -103,6 +103,7 @@ unit_tests = [
     ['waiter_reminders', files('test_waiter_reminders.c'), [fixture, engine_dep]],
     ['promise_passed_on', files('test_promise_passed_on.c'), [fixture, engine_dep]],
     ['recovery_all_stopped', files('test_recovery_all_stopped.c'), [fixture, engine_dep]],
+    ['waiter_succession', files('test_waiter_succession.c'), [fixture, engine_dep]],
     ['waiter_refused', files('test_waiter_refused.c'), [fixture, engine_dep]],
     ['release_detour', files('test_release_detour.c'), [fixture, engine_dep]],
     ['lock_splits', files('test_lock_splits.c'), [fixture, engine_dep]],

@@ -74,35 +74,39 @@ static void test_late_release_does_not_end_a_lock_that_a_script_has_taken_up(voi
 	}
 }
 
-static bool lose_extend_after_accept(
-	struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+/* The write of node 4 misses master 3, and the answers to its next EXTEND come late. */
+static bool halve_the_write(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
-	bool *accepted = f->lose_arg;
-	*accepted = *accepted || m->type == MSG_ACCEPT;
-	return *accepted && m->type == MSG_EXTEND;
+	if (from != 4 || to != 3 || m->type != MSG_ACCEPT)
+		return false;
+	f->lose = NULL;
+	fixture_lose(f, 4, 1, MSG_EXTEND);
+	fixture_delay_reply(f, 0, 4, MSG_EXTEND);
+	return true;
 }
 
-/* A waiter has written its ballot when the one before it leaves, and begins anew. The danger: it
- * takes up the next lock of its value without a ballot. */
+/* An idempotent lock has written its ballot, and prepares again when the value has another lock.
+ * The danger: it takes that one up without a ballot. */
 static void test_ballot_for_an_earlier_lock_is_not_that_of_the_waiter(void **state)
 {
 	(void)state;
-	bool accepted = false;
-	struct fixture *f = fixture_new(3, NULL);
+	struct fixture *f = fixture_new_masters(5, 3, NULL);
 	fixture_lock_ok(f, 1, "a", "x", 30000);
-	uint64_t first = fixture_lock_wait(f, 2, "a", "first", 30000, 30000);
-	f->lose = lose_extend_after_accept;
-	f->lose_arg = &accepted;
-	uint64_t tag = fixture_lock_idempotent(f, 2, "a", "x", 30000, 30000);
-	assert_true(accepted);
-	f->lose = NULL;
-	fixture_lose(f, 2, 0, MSG_TRYLOCK);
-	fixture_cancel(f, 2, first);
+	f->lose = halve_the_write;
+	uint64_t tag = take_up(f, 4);
+	fixture_run_ms(f, 5);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "x")), OUT_OK);
 	fixture_lock_ok(f, 1, "a", "x", 30000);
-	fixture_let_go(f);
-	fixture_delay(f, 1, 0, MSG_RELEASE);
-	(void)fixture_release(f, 1, "a", "x");
+	f->n_rules = 0;
+	fixture_delay(f, 4, 0, MSG_ACCEPT);
+	fixture_let_go_of(f, MSG_EXTEND);
+	fixture_run_ms(f, 30);
+	fixture_delay(f, 5, 0, MSG_RELEASE);
+	(void)fixture_release(f, 5, "a", "x");
+	fixture_run_ms(f, 60);
+	fixture_crash(f, 5);
+	f->n_rules = 0;
+	fixture_let_go_of(f, MSG_ACCEPT); /* all refuse it */
 	assert_int_equal(fixture_await(f, tag), OUT_OK);
 	fixture_let_go(f);
 	assert_int_not_equal(fixture_lock_at_last(f, 3, "a", "y", 30000), OUT_OK);

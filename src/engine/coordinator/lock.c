@@ -572,8 +572,9 @@ void lock_adopted(struct engine *e, struct op *op)
 	bool refused = outcome == OUT_NOTOWNER || outcome == OUT_NOTFOUND;
 	if (refused && op->in_queue && !queue_is_head(e, op)) {
 		wait_in_queue(e, op);
-	} else if (outcome == OUT_NOTFOUND && e->now.fast_ns < op->deadline_ns) {
-		op->state = OPS_LOCK_BACKOFF; /* it ended meanwhile */
+	} else if ((outcome == OUT_NOTFOUND || (refused && op->called)) &&
+		   e->now.fast_ns < op->deadline_ns) {
+		op->state = OPS_LOCK_BACKOFF; /* it has ended meanwhile, or may have */
 		op_retry_later(e, op);
 	} else if (refused) {
 		if (op->wait && e->now.fast_ns < lock_wait_until_ns(e, op))

@@ -247,6 +247,7 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 		goal_failed(e, op, OUT_NOTFOUND); /* the key was free before that one */
 		return;
 	}
+	op->renewed = op->renewed && ballot_eq(uid, op->uid);
 	op->uid = uid;
 	const struct answer *a = highest_promise(e, op, &same);
 	bool decided = same >= e->masters.majority || is_original(a->op_id);

@@ -184,11 +184,18 @@ static bool may_adopt(const struct engine *e, const struct op *next, const struc
 
 void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left)
 {
+	/* An attempt has used up what @left had seen, and the key may still be free. */
+	bool has_tried = left->state != OPS_LOCK_PARKED;
+	bool tries = may_adopt(e, next, left) || (left->quorum_seen == 0 && left->owner == 0);
+	next->saw_end = (left->saw_end || has_tried) && left->quorum_seen == 0;
+	next->owner = left->owner; /* it has the ticket of this node to give back */
+	next->owner_lost = left->owner_lost;
+	if (next->adopting) { /* that goes on */
+		next->called = tries;
+		return;
+	}
 	next->state = OPS_LOCK_PARKED;
-	next->saw_end = left->saw_end && left->quorum_seen == 0;
-	if (may_adopt(e, next, left) || (left->quorum_seen == 0 && left->owner == 0)) {
-		next->owner = left->owner; /* it has the ticket of this node to give back */
-		next->owner_lost = left->owner_lost;
+	if (tries) {
 		op_run_later(e, next);
 		return;
 	}
