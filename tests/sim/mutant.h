@@ -137,6 +137,10 @@ enum mutant {
 	MUTANT_STAND_LATE,     /* a late STAND takes the ticket of the next waiter */
 	MUTANT_TICKET_SPENT, /* another client's attempt that fails uses up the ticket of its node's
 				waiter */
+	MUTANT_VOTE_UNTRIED, /* a waiter without a ticket does not try when its master votes again
+			      */
+	MUTANT_TURN_KEPT,    /* a waiter takes a ticket although a majority needs the vote that its
+				master lacks */
 	MUTANT_REMIND_UNWOKEN, /* a queue owner that has a lock wakes no waiter on its reminder */
 	MUTANT_REMIND_NEVER,   /* a waiter does not repeat a STAND that was answered */
 	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */

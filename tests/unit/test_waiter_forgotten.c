@@ -71,11 +71,91 @@ static void refused_client_leaves_the_waiter_its_ticket(void **state)
 	fixture_free(f);
 }
 
+/* The first waiter is at a master that has restarted and cannot learn, for a link has failed. It
+ * has links to a majority, but not its own vote. */
+static void waiter_that_lacks_its_own_vote_keeps_no_turn(void **state)
+{
+	(void)state;
+	const char *key = key_of_node_1();
+	for (unsigned at = 1; at <= 3; at += 2) {
+		unsigned cut_off = at == 1 ? 3 : 2;
+		struct fixture *f = fixture_new(3, NULL);
+		fixture_lock_ok(f, 2, key, "holder", TTL_MS);
+		fixture_crash(f, at);
+		fixture_restart(f, at);
+		(void)fixture_lock_wait(f, at, key, "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 100);
+		uint64_t second = fixture_lock_wait(f, 2, key, "second", TTL_MS, WAIT_MS);
+		fixture_cut(f, at, cut_off, true);
+		fixture_link(f, at, cut_off, false);
+		fixture_run_ms(f, 1000);
+		fixture_status(f, at, NODE_RESYNC);
+		assert_int_equal(fixture_await(f, fixture_release(f, 2, key, "holder")), OUT_OK);
+		fixture_run_ms(f, SERVED_MS);
+		assert_true(fixture_is_ok(f, second));
+		fixture_free(f);
+	}
+}
+
+/* The same master, whose waiter is alone, and then it votes. */
+static void waiter_tries_when_its_own_master_votes(void **state)
+{
+	(void)state;
+	const char *key = key_of_node_1();
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 2, key, "holder", 1000);
+	fixture_crash(f, 3);
+	fixture_restart(f, 3);
+	uint64_t waiter = fixture_lock_wait(f, 3, key, "waiter", TTL_MS, WAIT_MS);
+	fixture_crash(f, 1);
+	fixture_run_ms(f, 1500);
+	fixture_activate(f, 3, 1);
+	fixture_run_ms(f, SERVED_MS);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
+static void many_leases(struct engine_config *cfg)
+{
+	cfg->max_leases = 65536;
+}
+
+/* The lease ends before its slot is learnt. Only a request makes a master learn that slot first. */
+static void waiter_at_the_owner_hurries_its_slot(void **state)
+{
+	(void)state;
+	enum { KEYS = 40000, SHORT_MS = 500, WAY_MS = 15 };
+	struct fixture *f = fixture_new_masters(4, 3, many_leases);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 4, 0);
+	for (unsigned i = 0; i < KEYS; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "other%u", i);
+		(void)fixture_lock(f, 2, key, "v", TTL_MS);
+		f->n_results = 0;
+	}
+	set_all_ways(f, WAY_MS);
+	uint64_t holder = fixture_lock(f, 2, key_of_node_1(), "holder", SHORT_MS);
+	assert_int_equal(fixture_await(f, holder), OUT_OK);
+	uint64_t waiter = fixture_lock_wait(f, 1, key_of_node_1(), "waiter", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, 100);
+	for (unsigned id = 4; id >= 1; id--) {
+		fixture_config(f, id, &after);
+		fixture_run_ms(f, 1);
+	}
+	fixture_status(f, 4, NODE_RESYNC);
+	fixture_run_ms(f, SHORT_MS - 100 + SERVED_MS);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(noted_release_wakes_the_waiter),
 		cmocka_unit_test(refused_client_leaves_the_waiter_its_ticket),
+		cmocka_unit_test(waiter_that_lacks_its_own_vote_keeps_no_turn),
+		cmocka_unit_test(waiter_tries_when_its_own_master_votes),
+		cmocka_unit_test(waiter_at_the_owner_hurries_its_slot),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

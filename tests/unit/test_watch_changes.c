@@ -177,6 +177,26 @@ static void key_in_doubt_is_not_called_unlocked(void **state)
 	fixture_free(f);
 }
 
+/* The watcher's master acts by the change first. It doubts the next lock, and then repairs it. */
+static void lock_that_changes_hands_in_a_change_is_released(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 4, 0);
+	fixture_lock_ok(f, 1, "k", "holder", 30000);
+	uint64_t watcher = watch_at(f, 3, OP_WAITRELEASE, "k");
+	fixture_config(f, 3, &after);
+	fixture_run_ms(f, 2);
+	assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "holder")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", 30000)), OUT_OK);
+	fixture_config(f, 1, &after);
+	fixture_config(f, 2, &after);
+	fixture_config(f, 4, &after);
+	fixture_status(f, 4, NODE_RESYNC);
+	assert_int_equal(fixture_await(f, watcher), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -188,6 +208,7 @@ int main(void)
 		cmocka_unit_test(wait_that_ends_without_a_copy_is_not_null),
 		cmocka_unit_test(master_that_becomes_a_replica_tells_of_no_end),
 		cmocka_unit_test(key_in_doubt_is_not_called_unlocked),
+		cmocka_unit_test(lock_that_changes_hands_in_a_change_is_released),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -258,7 +258,7 @@ void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool en
 	bool here = head != NULL && (head->owner == 0 || head->owner == e->cfg.self);
 	bool parked = here && head->state == OPS_LOCK_PARKED;
 	bool tries = here && (head->state == OPS_LOCK_TRY || head->state == OPS_LOCK_BACKOFF);
-	bool has_place = (parked || tries) && majority_is_linked(e);
+	bool has_place = (parked || tries) && majority_is_reachable(e, slot_of(e, hash));
 	if (!ticket_wake_first(e, hash, key, has_place ? head->place : UINT64_MAX, ended)) {
 		if (here)
 			queue_wake(e, head);

@@ -144,7 +144,7 @@ void ticket_ask(struct engine *e, struct op *op)
 		return; /* it leaves in a moment, and gives its ticket back */
 	op->owner = 0;
 	op->looking = false;
-	if (!majority_is_linked(e))
+	if (!majority_is_reachable(e, op->slot))
 		return; /* it could not use its turn, and would keep it from the next waiter */
 	op->owner = e->cfg.masters[owner];
 	op->owner_lost = e->tickets.lost[op->owner];
@@ -296,6 +296,8 @@ void ticket_check_owner(struct engine *e, struct op *op)
 			op_run_later(e, op);
 		else
 			lock_park(e, op, e->attempt_ns);
+	} else if (op->owner == e->cfg.self && !slot_votes(e, op->slot)) {
+		look_as_owner(e, op); /* no lock ends here until the slot is learnt */
 	}
 }
 

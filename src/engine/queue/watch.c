@@ -3,14 +3,15 @@
 
 #include "engine/queue/queue.h"
 
+/* WAITRELEASE also looks when a lock begins: that may be another one than it waits for. */
 static void run_watchers(struct engine *e, const struct queue *l, enum op_kind kind)
 {
 	for (uint32_t i = l->watch_head; i != 0;) {
 		struct op *op = op_at(e, i - 1);
 		i = op->q_next;
-		if (op->kind != kind)
+		if (op->kind != kind && op->kind != OP_WAITRELEASE)
 			continue;
-		op->happened = true;
+		op->happened = op->happened || op->kind == kind;
 		op_run_later(e, op);
 	}
 }
@@ -66,6 +67,9 @@ static void look_again(void *arg, struct map_slot entry)
 	const struct queue *l = &e->queues.pool[entry.value];
 	if (slot_of(e, l->hash) != look->slot)
 		return;
+	struct op *head = l->lock_head == 0 ? NULL : op_at(e, l->lock_head - 1);
+	if (head != NULL && head->state == OPS_LOCK_PARKED && head->owner == 0)
+		op_run_later(e, head); /* it may have lacked only the vote of this master */
 	for (uint32_t i = l->watch_head; i != 0; i = op_at(e, i - 1)->q_next)
 		op_run_later(e, op_at(e, i - 1));
 }
