@@ -40,7 +40,8 @@ enum obstacle_kind {
 	OBSTACLE_NONE,
 	OBSTACLE_TOO_FEW, /* masters linked */
 	OBSTACLE_NOT_LINKED,
-	OBSTACLE_BEHIND, /* does not know the configuration yet */
+	OBSTACLE_BEHIND,    /* does not know the configuration yet */
+	OBSTACLE_FORGETFUL, /* it would abstain as a master, and as one of two for ever */
 	OBSTACLE_NOT_IN_SYNC,
 	OBSTACLE_NOT_MOVED,
 	OBSTACLE_NOT_FOLLOWING, /* it would refuse a longer max-lease, or forget it */

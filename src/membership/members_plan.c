@@ -314,6 +314,9 @@ struct obstacle plan_obstacle(
 		return (struct obstacle){OBSTACLE_NOT_LINKED, s.node};
 	if (m->peers[s.node].epoch != m->reg.committed.epoch)
 		return (struct obstacle){OBSTACLE_BEHIND, s.node};
+	bool remembers = s.node == m->self ? !m->forgetful : m->peers[s.node].remembers;
+	if (s.kind != STEP_ADD_REPLICA && !remembers)
+		return (struct obstacle){OBSTACLE_FORGETFUL, s.node};
 	return o;
 }
 
@@ -378,6 +381,10 @@ void plan_obstacle_text(
 	case OBSTACLE_BEHIND:
 		(void)snprintf(text, OBSTACLE_TEXT_MAX_BYTES,
 			"%s %u does not know epoch %" PRIu64 " yet", role, o.node, c->epoch);
+		return;
+	case OBSTACLE_FORGETFUL:
+		(void)snprintf(text, OBSTACLE_TEXT_MAX_BYTES,
+			"%s %u has not heard a majority of the masters yet", role, o.node);
 		return;
 	case OBSTACLE_NOT_IN_SYNC:
 		if (m->peers[o.node].slots_in_sync >= c->slots) {

@@ -65,6 +65,11 @@ static void fatal(void *arg, const char *reason)
 	if (n->done)
 		return;
 	log_error("stopping: %s", reason);
+	/* The file of this first boot stays, and must not say that nothing was ever promised. */
+	struct members_register reg = n->state.reg;
+	members_abstain(&reg);
+	members_forget(n->members, clocks(n).mclk);
+	(void)durable_register(n, &reg, clocks(n).mclk);
 	give_up(n, reason);
 }
 

@@ -434,6 +434,9 @@ void voting_role(struct node *n, const struct membership *was, const struct cloc
 {
 	enum role before = n->role;
 	const struct membership *m = &n->self.config;
+	/* A new epoch ends the claim of a first boot for the register, too. */
+	if (n->self.first_boot && n->restart.status != NODE_ACTIVE)
+		members_forget(n->members, now->mclk);
 	n->role = membership_role(m, n->self.node);
 	if (n->role == ROLE_MASTER) {
 		/* It may have been away from the masters in epochs that it has not seen. */

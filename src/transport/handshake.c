@@ -195,7 +195,9 @@ int handshake_check(const struct identity *self, const struct hello *h, uint8_t 
 			": start it without --new-cluster (then it asks the others what it "
 			"has forgotten), or give it a new id",
 			h->node);
-	if (h->after_inc != 0 && seen > h->after_inc && seen != h->inc)
+	/* In any role: a node becomes a master without another hello. */
+	uint64_t last = self->live[h->node].inc;
+	if (h->after_inc != 0 && last > h->after_inc && last != h->inc)
 		return refuse(why, why_bytes,
 			OLD_FORMAT ": it has run again since the file was written", h->node);
 	/* Two processes of one id would be counted as one master and grant twice. Who was first

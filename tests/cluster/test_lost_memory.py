@@ -6,6 +6,7 @@ from harness import PATIENT, Cluster, TestCase, eventually, main
 from load import agreed
 
 OPTIONS = {"max_lease": 4000, "attempt_time": 500, **PATIENT}
+HAS_ABSTAINED = "this master takes part in changes of the members again"
 
 
 class LostMemory(TestCase):
@@ -57,6 +58,33 @@ class LostMemory(TestCase):
         eventually(lambda: "this node is a master no more" in one.log(), "it learns of its removal", 20)
         self.assertNotIn("active: this node votes", one.log())
         cluster.close()
+
+    def test_a_refused_first_boot_abstains(self) -> None:
+        """The danger: its new file says that it has promised nothing, and it decides an epoch again."""
+        cluster = self.cluster_of(3)
+        two = cluster[2]
+        two.kill()
+        shutil.rmtree(two.state_dir)
+        two.spawn(new_cluster=True)
+        self.assertEqual(two.wait_exit(), 1)
+        two.start(new_cluster=False)
+        eventually(lambda: HAS_ABSTAINED in two.log(), "it abstains until its empty change", 20)
+        cluster.close()
+
+    def test_a_first_boot_that_a_later_epoch_has_ended_abstains(self) -> None:
+        """The same, where no node that runs remembers it."""
+        cluster = self.cluster_of(3, max_lease=1000)
+        one, two, three = cluster.nodes
+        replica = cluster.add_node()
+        self.assertEqual(cluster.set_nodes_at_last((1, 2, 3), (replica.id,)), b"OK")
+        for node in one, two, three, replica:
+            node.kill()
+        shutil.rmtree(two.state_dir)
+        three.start(new_cluster=False)
+        two.start(new_cluster=True)
+        eventually(lambda: "not the first boot" in two.log(), "the claim ends", 20)
+        one.start(new_cluster=False)
+        eventually(lambda: HAS_ABSTAINED in two.log(), "it abstains until its empty change", 20)
 
     def test_a_cluster_that_began_with_one_node(self):
         cluster = self.cluster_of(1)

@@ -229,6 +229,8 @@ enum mutant {
 	MUTANT_CONFIG_VOLATILE,   /* a promise about the next configuration is not written */
 	MUTANT_ABSTAINS_ON,       /* a master that has lost its file makes no empty change */
 	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
+	MUTANT_JOINER_FORGETFUL,  /* a node becomes a master before it has heard a majority of the
+				     masters */
 	MUTANT_EMPTY_FINISHES,    /* an empty change finishes a step of a failed SETNODES */
 	MUTANT_EMPTY_HASTY,       /* ... begins before its master votes */
 	MUTANT_EMPTY_UNFOLLOWED,  /* ... beside a node that would not keep it */

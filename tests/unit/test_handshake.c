@@ -367,6 +367,19 @@ static void test_handshake_an_old_state_file_is_refused(void **state)
 	assert_int_equal(check(), 0);
 }
 
+/* Danger: a replica is promoted without another hello, and its old file decides an epoch again. */
+static void test_handshake_tells_the_old_copy_of_a_replica(void **state)
+{
+	(void)state;
+	hello.status = NODE_REPLICA;
+	handshake_note(&us, &hello, 0);
+	handshake_forget(&us, 2, 0, hello.inc);
+	hello.after_inc = hello.inc - 1;
+	hello.inc++;
+	assert_int_equal(check(), -EPROTO);
+	assert_non_null(strstr(why, "is an old copy"));
+}
+
 static void test_handshake_two_nodes_of_one_id(void **state)
 {
 	const char *sentence = "another node 2 is linked: are there two with this id? If it was "
@@ -448,6 +461,7 @@ int main(void)
 		cmocka_unit_test_setup(test_handshake_dialled_the_wrong_node, setup),
 		cmocka_unit_test_setup(test_handshake_first_boot_of_a_known_node, setup),
 		cmocka_unit_test_setup(test_handshake_an_old_state_file_is_refused, setup),
+		cmocka_unit_test_setup(test_handshake_tells_the_old_copy_of_a_replica, setup),
 		cmocka_unit_test_setup(test_handshake_two_nodes_of_one_id, setup),
 		cmocka_unit_test_setup(test_handshake_only_that_refusal_is_fatal, setup),
 	};

@@ -311,6 +311,29 @@ static void two_of_five_masters_end_their_abstentions(void **state)
 	assert_result(3, "");
 }
 
+/* Danger: it abstains until two other masters have told it their epochs, and there is only one. */
+static void second_master_is_added_when_it_has_heard_the_first(void **state)
+{
+	(void)state;
+	enum { REPLICA = 2, NEW = 3 };
+	world(1, 1, REPLICA);
+	w.disk[NEW].committed = config_of(1, 1);
+	boot(NEW, true);
+	all_follow();
+	link_nodes(REPLICA, NEW, true);
+	link_nodes(NEW, REPLICA, true);
+	begin(REPLICA, "\1\3", NULL);
+	later(SEC);
+	assert_text(
+		REPLICA, 1, 1, "add master 3: node 3 has not heard a majority of the masters yet");
+	link_to_all(NEW);
+	later(SEC);
+	assert_result(REPLICA, "");
+	begin(1, "\1\2\3", NULL);
+	later(LONG_S * SEC);
+	assert_result(1, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -328,6 +351,7 @@ int main(void)
 		cmocka_unit_test(failed_setnodes_is_not_finished_unasked),
 		cmocka_unit_test(empty_change_refuses_no_setnodes),
 		cmocka_unit_test(setnodes_takes_the_place_of_the_empty_change),
+		cmocka_unit_test(second_master_is_added_when_it_has_heard_the_first),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
 }
