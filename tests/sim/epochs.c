@@ -48,6 +48,19 @@ unsigned epochs_in_force(const struct world *w, struct force ret[NODES_MAX])
 	return n;
 }
 
+/* Every proposer has to finish it, and no master of the first release accepts it (seed 61112,
+ * mixed). */
+static bool has_half_an_empty_change(const struct world *w, const struct shape *c)
+{
+	for (unsigned id = 1; id <= w->nodes; id++) {
+		struct shape next = shape_of(&w->node[id].reg.accepted);
+		if (next.epoch == c->epoch + 1 && next.masters == c->masters &&
+			next.replicas == c->replicas)
+			return true;
+	}
+	return false;
+}
+
 bool epochs_stuck(const struct world *w, unsigned more)
 {
 	/* One that only nodes knew which have lost their files has to be decided again (31001928).
@@ -57,11 +70,12 @@ bool epochs_stuck(const struct world *w, unsigned more)
 		if (w->node[id].reg.committed.epoch > known)
 			known = w->node[id].reg.committed.epoch;
 	const struct shape *c = &w->epoch[known];
+	uint16_t unable = has_half_an_empty_change(w, c) ? w->older : 0;
 	unsigned lost = 0;
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		const struct node *n = &w->node[id];
 		bool abstains = n->lost || n->reg.promised.n == BALLOT_MAX || id == more;
-		lost += abstains && (c->masters >> id & 1);
+		lost += (abstains || (unable >> id & 1)) && (c->masters >> id & 1);
 	}
 	return w->churn && lost > shape_masters(c) - shape_majority(c);
 }
