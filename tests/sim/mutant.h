@@ -214,14 +214,14 @@ enum mutant {
 			       */
 	MUTANT_FORGOT_FINAL, /* a master that has just started waits for none that has no memory yet
 			      */
-	MUTANT_SYNC_UNMERGED,     /* one that does not vote yet reports to those who restart */
-	MUTANT_REPORT_TOLD,       /* a master reports what others have reported to it */
-	MUTANT_LEARN_REVIVES,     /* what was released while a slot is learnt comes back */
-	MUTANT_NOTE_STAYS,        /* the note of an ABORT outlives the promise, and ends a lock */
-	MUTANT_NOTE_UNWOKEN,      /* a master drops a lock whose release it has noted, and wakes no
-				     waiter */
-	MUTANT_OWN_ACCEPTED,      /* a master's own value stays accepted below a reported ballot */
-	MUTANT_JOINER_VOTES,      /* a new master votes with nothing in its memory */
+	MUTANT_SYNC_UNMERGED, /* one that does not vote yet reports to those who restart */
+	MUTANT_REPORT_TOLD,   /* a master reports what others have reported to it */
+	MUTANT_LEARN_REVIVES, /* what was released while a slot is learnt comes back */
+	MUTANT_NOTE_STAYS,    /* the note of an ABORT outlives the promise, and ends a lock */
+	MUTANT_NOTE_UNWOKEN, /* the queue owner stops voting, and its own waiter goes on waiting for
+				an end */
+	MUTANT_OWN_ACCEPTED, /* a master's own value stays accepted below a reported ballot */
+	MUTANT_JOINER_VOTES, /* a new master votes with nothing in its memory */
 	MUTANT_REMOVED_VOTES,     /* a master that was removed votes on */
 	MUTANT_REMOVED_DEAF,      /* ... or takes no ABORT, and holds up the others */
 	MUTANT_GATE_OFF,          /* the next change does not wait for the last one */

@@ -195,7 +195,7 @@ static void test_wait_at_two_masters_without_the_lease_does_not_spin(void **stat
 			;
 	}
 	f->hold = false;
-	assert_in_range(f->messages - before, 1, 800);
+	assert_in_range(f->messages - before, 1, 1000); /* with ten reminders */
 	assert_null(fixture_result(f, a));
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "X")), OUT_OK);
 	fixture_run_ms(f, 1260);

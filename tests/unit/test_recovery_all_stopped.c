@@ -25,6 +25,7 @@ static void save_entry(void *arg, const struct sync_entry *held)
 static void stop(struct fixture *f, unsigned first, unsigned last)
 {
 	for (unsigned id = first; id <= last; id++) {
+		free(saved[id].entries.data);
 		buf_init(&saved[id].entries, 0);
 		(void)engine_holds_nothing(f->node[id].engine, &saved[id].top_n);
 		engine_save(f->node[id].engine, save_entry, &saved[id].entries);
@@ -40,7 +41,6 @@ static void start(struct fixture *f, unsigned masters, unsigned apart_ms)
 		fixture_restart(f, id);
 		while (sync_entry_decode(&rest, &held) == 0)
 			assert_true(engine_restore(f->node[id].engine, &held));
-		free(saved[id].entries.data);
 	}
 	for (unsigned id = 1; id <= masters; id++) {
 		fixture_activate(f, id, saved[id].top_n);
@@ -62,27 +62,36 @@ static struct fixture *three_of_four(bool stays_as_replica)
 	return f;
 }
 
-/* The first @early masters stop before the release. */
-static void release_and_restart(
-	struct fixture *f, unsigned masters, unsigned early, unsigned apart_ms)
+/* Master 1 stops before the release. */
+static void release_and_restart(struct fixture *f, unsigned masters, unsigned apart_ms)
 {
 	fixture_run_ms(f, 1000);
 	fixture_lock_ok(f, 2, "k", "holder", TTL_MS);
 	fixture_run_ms(f, 2000);
-	stop(f, 1, early);
+	stop(f, 1, 1);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "holder")), OUT_OK);
-	stop(f, early + 1, masters);
+	stop(f, 2, masters);
 	fixture_run_ms(f, 1000);
 	start(f, masters, apart_ms);
 	assert_int_equal(fixture_lock_at_last(f, 2, "k", "next", TTL_MS), OUT_OK);
 	fixture_free(f);
 }
 
-/* They stop before the replica has heard of the release. */
+/* They stop before the replica has heard of the release. Master 1 starts alone. */
 static void copy_of_a_former_master_is_no_report(void **state)
 {
 	(void)state;
-	release_and_restart(three_of_four(true), 3, 0, 5);
+	struct fixture *f = three_of_four(true);
+	fixture_run_ms(f, 1000);
+	fixture_lock_ok(f, 2, "k", "holder", TTL_MS);
+	fixture_run_ms(f, 2000);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "holder")), OUT_OK);
+	stop(f, 1, 3);
+	assert_int_equal(fixture_stats(f, REMOVED).leases, 1);
+	start(f, 1, 5000);
+	assert_int_equal(fixture_stats(f, 1).slots_voting, 1);
+	assert_int_equal(fixture_stats(f, 1).shadows, 0);
+	fixture_free(f);
 }
 
 /* Each says for a moment that it has lost its memory. */
@@ -91,7 +100,7 @@ static void saved_copy_shuts_no_key_of_three(void **state)
 	(void)state;
 	struct fixture *f = three_of_four(false);
 	fixture_crash(f, REMOVED);
-	release_and_restart(f, 3, 1, 200);
+	release_and_restart(f, 3, 200);
 }
 
 static void saved_copy_shuts_no_key_of_five(void **state)
@@ -100,7 +109,7 @@ static void saved_copy_shuts_no_key_of_five(void **state)
 	struct fixture *f = fixture_new_masters(5, 4, fixture_one_slot);
 	struct engine_members m = fixture_members(f, 1);
 	fixture_change_masters(f, &m, 5, 0);
-	release_and_restart(f, 5, 1, 5);
+	release_and_restart(f, 5, 5);
 }
 
 static void master_that_is_added_again_doubts_no_old_lock(void **state)

@@ -57,13 +57,9 @@ static bool clear(struct engine *e, const struct slot_job *j, struct gathered g)
 	if (g.ref == 0)
 		return true;
 	struct lease *l = lease_at(e, g.ref);
-	if (l->flags & LEASE_SEALED) {
-		lease_end(e, g.hash, g.ref); /* a waiter may count on hearing of that */
-		return true;
-	}
 	/* A replica's copy may be of a released lock. It is still here if the masters have changed
 	 * twice before this node, a new master, came to this slot. */
-	if (!keeps || (l->flags & (LEASE_REPORTED | LEASE_COPY))) {
+	if (!keeps || (l->flags & (LEASE_REPORTED | LEASE_SEALED | LEASE_COPY))) {
 		lease_withdraw(e, g.hash, g.ref);
 		return true;
 	}
