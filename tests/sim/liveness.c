@@ -407,7 +407,8 @@ void liveness_check(struct world *w)
 		no_promise_stays(w, round);
 	if (w->over || !all_ended(w))
 		return;
-	run_for(w, 2 * SEC + 6 * tomb);
+	/* A link starts a comparison every 5 s at most (seed 2867, three shards). */
+	run_for(w, (w->shard_level ? 7 : 2) * SEC + 6 * tomb);
 	check_all(w);
 	nothing_left(w);
 }
