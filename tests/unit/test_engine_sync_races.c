@@ -204,7 +204,8 @@ static void test_races_hints_leave_room(void **state)
 		(void)fixture_extend(f, 1, "nothing", "v", 30000);
 	uint64_t before = f->messages;
 	fixture_run_ms(f, 600);
-	assert_in_range(f->messages - before, 1, 12); /* two others, at three masters, and back */
+	/* Two others, at three masters, and back; once more for the hints that came meanwhile. */
+	assert_in_range(f->messages - before, 1, 24);
 	for (unsigned i = 0; i < 1000; i++) {
 		(void)snprintf(key, sizeof key, "nothing%u", i);
 		(void)fixture_extend(f, 1, key, "v", 30000);

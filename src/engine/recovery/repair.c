@@ -162,7 +162,7 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 	struct repair *h = repair_of(e, hash, key);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
 	if (h != NULL)
-		h->again |= h->state != REPAIR_LATER || h->uid.n != 0;
+		h->again = true; /* its question may leave before the others know more */
 	if (h != NULL && (h->state != REPAIR_LATER || h->due_ns <= due_ns))
 		return;
 	if (h == NULL)
@@ -212,7 +212,7 @@ static void stop_voting(struct engine *e, struct repair *h)
 	uint32_t ref = lease_find(e, h->hash, repair_key(e, h));
 	if (!slot_votes(e, slot_of(e, h->hash))) {
 		ref = 0;
-	} else if (ref != 0 && is_promised(lease_at(e, ref)) && !h->rival &&
+	} else if (ref != 0 && is_promised(lease_at(e, ref)) &&
 		   !ballot_eq(lease_uid(lease_at(e, ref)), h->uid)) {
 		wait_for_rival(e, h);
 		return;
@@ -273,7 +273,7 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
 		return;
 	struct repair *h = repair_of(e, hash, s->key);
-	if (h != NULL && h->state != REPAIR_WAIT && h->state != REPAIR_ASK)
+	if (h != NULL)
 		h->again = true; /* it may be of a later lock than this report */
 	if (h == NULL)
 		h = repair_new(e, hash, s->key);
@@ -369,6 +369,7 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 	lease_flags(e, l, 0, LEASE_IN_REPAIR | LEASE_IN_DOUBT);
 	lease_accept_reports(e, l);
 	lease_rearm(e, ref);
+	lease_verify(e, ref); /* it may have refused a renewal since the others reported */
 	if (!(l->flags & LEASE_UNCONFIRMED))
 		key_held(e, h->hash, lease_key(l));
 	e->stats.healed++;
@@ -445,6 +446,7 @@ static void repair_due(struct engine *e, struct repair *h)
 		break;
 	case REPAIR_CHECK:
 	case REPAIR_ASK:
+		h->unsaid |= !h->of_pass; /* no comparison would follow */
 		if (!ask_later(e, h))
 			give_up_for_now(e, h); /* too few have answered */
 		break;
