@@ -59,7 +59,7 @@ enum msg_type {
 	MSG_STAND,  /* key, n: the place in line of a waiter at this node, 0: nobody waits here,
 		     * and op_id is the place that it had (older nodes: 0); remaining_ns: so long it
 		     * waits. Without req it is a reminder. To the queue owner (protocol.md 2.9) */
-	MSG_TURN,   /* key: it may be free, and the waiter there with place n is the next one */
+	MSG_TURN,   /* key: it is free, and the waiter there with place n is the next one */
 	MSG_TYPE_MAX = MSG_TURN,
 };
 

@@ -141,9 +141,10 @@ enum mutant {
 			      */
 	MUTANT_TURN_KEPT,    /* a waiter takes a ticket although a majority needs the vote that its
 				master lacks */
-	MUTANT_REMIND_UNWOKEN, /* a queue owner that has a lock wakes no waiter on its reminder */
-	MUTANT_REMIND_NEVER,   /* a waiter does not repeat a STAND that was answered */
-	MUTANT_OWNER_SILENT,   /* a master that has lost its power keeps its queues */
+	MUTANT_REMIND_UNVERIFIED, /* a queue owner does not verify its lock when a waiter reminds it
+				   */
+	MUTANT_REMIND_NEVER,      /* a waiter does not repeat a STAND that was answered */
+	MUTANT_OWNER_SILENT,      /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,        /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,   /* ... though it may grant it yet, and T_promise is short */

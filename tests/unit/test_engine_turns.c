@@ -78,8 +78,8 @@ static void called_when_a_lease_ends(void **state)
 	fixture_free(f);
 }
 
-/* One waiter is called, nobody else asks for the lock. While nothing ends each node reminds the
- * queue owner once a second, and only the first waiter tries. */
+/* One waiter is called, nobody else asks for the lock. While nothing ends each node only reminds
+ * the queue owner, once a second. */
 static void nobody_asks_in_vain(void **state)
 {
 	(void)state;
@@ -92,9 +92,8 @@ static void nobody_asks_in_vain(void **state)
 	}
 	begin_to_count(f);
 	fixture_run_ms(f, 9000);
-	assert_true(count_of[MSG_TRYLOCK] <= 9 * 2 && count_of[MSG_TURN] <= 9);
-	assert_true(count_of[MSG_STAND] <= 9 * 5);
-	begin_to_count(f);
+	assert_int_equal(count_of[MSG_TRYLOCK] + count_of[MSG_TURN], 0);
+	assert_true(count_of[MSG_STAND] <= 9 * 4);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "x")), OUT_OK);
 	assert_true(fixture_is_ok(f, tags[1]));
 	assert_true(count_of[MSG_TRYLOCK] <= 2);

@@ -293,7 +293,7 @@ static void later_waiter_rests_behind_the_next_holder(void **state)
 		unsigned trylocks = 0;
 		f->lose = count_trylocks;
 		f->lose_arg = &trylocks;
-		fixture_run_ms(f, ATTEMPT_MS - AT_ONCE_MS); /* until its reminder */
+		fixture_run_ms(f, 5 * (uint64_t)ATTEMPT_MS);
 		assert_int_equal(trylocks, 0);
 		release(f, FAR, "waiter");
 		assert_true(fixture_is_ok(f, second));

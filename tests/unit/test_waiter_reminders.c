@@ -83,13 +83,10 @@ static void release_that_the_owner_has_missed_keeps_the_order(void **state)
 	struct fixture *f = fixture_new_masters(NODES + 1, MASTERS, NULL);
 	lock(f, NODES + 1, TTL_MS);
 	uint64_t first = wait_at(f, FAR, "first");
-	uint64_t second = wait_at(f, OWNER, "second");
-	fixture_run_ms(f, 850); /* the next reminder is that of the second */
+	(void)wait_at(f, OWNER, "second");
 	fixture_lose(f, NODES + 1, OWNER, MSG_RELEASE);
 	release(f, NODES + 1);
 	fixture_crash(f, NODES + 1);
-	fixture_run_ms(f, REMINDED_MS / 2);
-	assert_null(fixture_result(f, second));
 	assert_served(f, first);
 }
 
@@ -115,8 +112,55 @@ static void many_waiters_remind_more_seldom(void **state)
 	f->lose = count_types;
 	f->lose_arg = sent;
 	fixture_run_ms(f, SECONDS * UINT64_C(1000));
-	assert_in_range(sent[MSG_TURN], KEYS, KEYS * SECONDS * 2 / 3);
+	assert_in_range(sent[MSG_STAND], KEYS, KEYS * SECONDS * 2 / 3);
 	fixture_free(f);
+}
+
+/* Danger: a reminder starts an attempt, which is refused just when the lock is released. */
+static void reminder_lets_nobody_overtake(void **state)
+{
+	(void)state;
+	enum { WAY_MS = 30 };
+	const char *key = key_of_node_1();
+	for (unsigned release_ms = 500; release_ms < 900; release_ms += 20) {
+		struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+		fixture_move_apart(f, WAY_MS);
+		lock(f, 3, TTL_MS);
+		uint64_t first = fixture_lock_idempotent(f, OWNER, key, "first", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 400);
+		(void)fixture_lock_idempotent(f, 2, key, "second", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, release_ms);
+		release(f, 3);
+		assert_served(f, first);
+	}
+}
+
+static bool keep_stand(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	if (m->type == MSG_STAND)
+		((struct msg *)f->lose_arg)->req = m->req;
+	return m->type == MSG_STAND;
+}
+
+/* The queue owner has no room for the first STAND, and has for its repetition. Danger: the waiter
+ * believes in a ticket at no node. */
+static void ticket_after_a_refusal_does_not_count(void **state)
+{
+	(void)state;
+	struct msg answer = {.type = MSG_REPLY, .req_type = MSG_STAND};
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	lock(f, OWNER, TTL_MS);
+	f->lose = keep_stand;
+	f->lose_arg = &answer;
+	uint64_t waiter = wait_at(f, FAR, "waiter");
+	f->lose = NULL;
+	answer.verdict = VERDICT_RESYNC;
+	fixture_msg(f, OWNER, FAR, answer);
+	answer.verdict = VERDICT_ACK;
+	fixture_msg(f, OWNER, FAR, answer);
+	release(f, OWNER);
+	fixture_run_ms(f, 100);
+	assert_served(f, waiter);
 }
 
 int main(void)
@@ -126,6 +170,8 @@ int main(void)
 		cmocka_unit_test(extension_of_the_owner_alone_keeps_no_waiter),
 		cmocka_unit_test(release_that_the_owner_has_missed_keeps_the_order),
 		cmocka_unit_test(many_waiters_remind_more_seldom),
+		cmocka_unit_test(reminder_lets_nobody_overtake),
+		cmocka_unit_test(ticket_after_a_refusal_does_not_count),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

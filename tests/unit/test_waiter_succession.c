@@ -78,6 +78,20 @@ static void refusal_of_before_is_not_the_last_word(void **state)
 	fixture_free(f);
 }
 
+/* The first waiter gets the lock while the extension of the next one runs. */
+static void next_waiter_hears_held(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(MASTERS, NULL);
+	set_all_ways(f, 5);
+	uint64_t first = fixture_lock_wait(f, 2, "k", "first", TTL_MS, 500);
+	fixture_run_ms(f, 2);
+	uint64_t second = fixture_lock_idempotent(f, 2, "k", "second", TTL_MS, 500);
+	assert_int_equal(fixture_await(f, first), OUT_OK);
+	assert_int_equal(fixture_await(f, second), OUT_HELD);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -85,6 +99,7 @@ int main(void)
 		cmocka_unit_test(extension_without_answers_stays_unknown),
 		cmocka_unit_test(waiter_that_is_gone_does_not_move_up),
 		cmocka_unit_test(refusal_of_before_is_not_the_last_word),
+		cmocka_unit_test(next_waiter_hears_held),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

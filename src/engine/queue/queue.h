@@ -46,8 +46,8 @@ bool ticket_is_woken(const struct engine *e, uint64_t hash, struct bytes key, ui
 void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool ended);
 /* The same, if the key is free here. This master may have missed the end. */
 void ticket_wake_next(struct engine *e, uint64_t hash, struct bytes key);
-/* The same. If @place is the first, also where this master has a lock: the others may have none. */
-void ticket_remind(struct engine *e, uint64_t hash, struct bytes key, uint64_t place);
+/* The same; or verify the lock of this master, for the others may have none. */
+void ticket_remind(struct engine *e, uint64_t hash, struct bytes key);
 void queue_key_granted(struct engine *e, uint64_t hash, struct bytes key, uint8_t node);
 /* The lock has ended, and a waiter before @op was woken: look soon whether this master has the next
  * lock. */

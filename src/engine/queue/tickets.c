@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/queue/queue.h"
+#include "engine/recovery/recovery.h"
 
 enum {
 	/* A woken node has so much time for its TRYLOCK before the next one is woken: at least
@@ -273,13 +274,14 @@ void ticket_wake_next(struct engine *e, uint64_t hash, struct bytes key)
 		queue_wake_first(e, hash, key, false);
 }
 
-void ticket_remind(struct engine *e, uint64_t hash, struct bytes key, uint64_t place)
+/* The waiter is not woken on suspicion: a release would meet its attempt, and the next one overtake
+ * it. */
+void ticket_remind(struct engine *e, uint64_t hash, struct bytes key)
 {
-	const struct op *head = queue_head_of(e, hash, key);
-	bool is_first = (head == NULL || head->place >= place) &&
-			first_of(e, hash, key, place, false, false) == NULL;
-	if ((is_first && end_is_noticed(e, hash, key)) || may_be_free(e, hash, key))
-		queue_wake_first(e, hash, key, false);
+	if (!end_is_noticed(e, hash, key))
+		ticket_wake_next(e, hash, key);
+	else if (count_bits(e->masters.links_up) >= e->masters.blocking)
+		promise_verify_now(e, lease_find(e, hash, key));
 }
 
 /* Nobody waits there any more. */
@@ -369,7 +371,7 @@ void ticket_take(struct engine *e, uint8_t from, const struct msg *m)
 	if (planned_ns != 0 && planned_ns < t->due_ns) /* repetitions must not put off a look */
 		due_at(e, t, planned_ns);
 	if (m->req == 0)
-		ticket_remind(e, hash, m->key, m->n);
+		ticket_remind(e, hash, m->key);
 	else if (moves_up || (m->flags & MSG_UNTRIED))
 		ticket_wake_next(e, hash, m->key);
 }

@@ -122,14 +122,13 @@ bool ticket_look(struct engine *e, struct op *op)
 		/* The message was lost, or its answer. */
 		ask_again_after(e, op, round_again_ns(e));
 		stand(e, op);
+	} else if (op->looks == 0 && end_is_noticed(e, op->hash, op_key(e, op))) {
+		wait_for_turn(e, op);
+		ticket_remind(e, op->hash, op_key(e, op));
 	} else {
-		bool has_rested = op->looks == 0;
 		look_as_owner(e, op);
 		/* Perhaps it is the first itself. */
-		if (has_rested)
-			ticket_remind(e, op->hash, op_key(e, op), op->place);
-		else
-			ticket_wake_next(e, op->hash, op_key(e, op));
+		ticket_wake_next(e, op->hash, op_key(e, op));
 	}
 	return true;
 }
@@ -188,6 +187,7 @@ void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left
 	bool has_tried = left->state != OPS_LOCK_PARKED;
 	bool tries = may_adopt(e, next, left) || (left->quorum_seen == 0 && left->owner == 0);
 	next->saw_end = (left->saw_end || has_tried) && left->quorum_seen == 0;
+	next->refusal = OUT_HELD;  /* known without trying, unless nobody has tried */
 	next->owner = left->owner; /* it has the ticket of this node to give back */
 	next->owner_lost = left->owner_lost;
 	if (next->adopting) { /* that goes on */
@@ -199,7 +199,6 @@ void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left
 		op_run_later(e, next);
 		return;
 	}
-	next->refusal = OUT_HELD; /* known without trying, unless nobody has tried */
 	next->yields = is_untried(left);
 	/* A waiter that leaves does not pass the lock on: another node may have a lower ticket. */
 	lock_park(e, next, (left->quorum_seen != 0 ? left->ttl_ms : POLL_MS) * NS_PER_MS);
@@ -224,8 +223,8 @@ void ticket_taken(struct engine *e, const struct msg *m)
 	if (index == 0 || index > e->ops.touched)
 		return;
 	struct op *op = op_at(e, index - 1);
-	if (op->state != OPS_LOCK_PARKED || op->round != (uint32_t)(m->req >> 32))
-		return; /* it went on meanwhile */
+	if (op->state != OPS_LOCK_PARKED || op->round != (uint32_t)(m->req >> 32) || op->owner == 0)
+		return; /* it went on meanwhile, or was refused */
 	op->looking = false;
 	op->has_ticket = m->verdict == VERDICT_ACK;
 	if (op->has_ticket) {
