@@ -91,8 +91,8 @@ static bool wait_advance(struct members *m, uint64_t now_ns)
 		return false;
 	char what[OBSTACLE_TEXT_MAX_BYTES], error[MEMBERS_ERROR_MAX_BYTES];
 	plan_obstacle_text(m, o, what);
-	(void)snprintf(error, sizeof error, "%s %s",
-		o.kind == OBSTACLE_TOO_FEW ? "NOQUORUM" : "NOTREADY", what);
+	bool too_few = o.kind == OBSTACLE_TOO_FEW || o.kind == OBSTACLE_TOO_FEW_STAY;
+	(void)snprintf(error, sizeof error, "%s %s", too_few ? "NOQUORUM" : "NOTREADY", what);
 	change_fail(m, &m->reg.committed, error);
 	return true;
 }

@@ -38,7 +38,8 @@ struct step {
 /* What the next step, or OK after the last one, waits for. */
 enum obstacle_kind {
 	OBSTACLE_NONE,
-	OBSTACLE_TOO_FEW, /* masters linked */
+	OBSTACLE_TOO_FEW,      /* masters linked */
+	OBSTACLE_TOO_FEW_STAY, /* without this master, which is not linked */
 	OBSTACLE_NOT_LINKED,
 	OBSTACLE_BEHIND,    /* does not know the configuration yet */
 	OBSTACLE_FORGETFUL, /* it would abstain as a master, and as one of two for ever */

@@ -288,6 +288,22 @@ bool plan_allows_empty(const struct members *m)
 	return node_obstacle(m, m->self).kind == OBSTACLE_NONE && gate(m).kind == OBSTACLE_NONE;
 }
 
+/* A master that the change needs must be there before it: a first boot that meets it abstains. */
+static struct obstacle enough_stay(const struct members *m, uint8_t leaves)
+{
+	const struct membership *c = &m->reg.committed;
+	struct obstacle o = {OBSTACLE_NONE, 0};
+	unsigned linked = 0;
+	for (unsigned i = 0; i < c->n_masters; i++) {
+		uint8_t node = c->masters[i].id;
+		if (node != leaves && m->peers[node].linked)
+			linked++;
+		else if (node != leaves)
+			o = (struct obstacle){OBSTACLE_TOO_FEW_STAY, node};
+	}
+	return 2 * linked >= c->n_masters ? (struct obstacle){OBSTACLE_NONE, 0} : o;
+}
+
 struct obstacle plan_obstacle(
 	const struct members *m, const struct members_target *t, struct step s, struct step last)
 {
@@ -306,6 +322,8 @@ struct obstacle plan_obstacle(
 	if (s.kind == STEP_ADD_MASTER || s.kind == STEP_PROMOTE ||
 		(goes && m->peers[s.node].linked))
 		o = staying(m, t, false, last);
+	if (o.kind == OBSTACLE_NONE && goes)
+		o = enough_stay(m, s.node);
 	if (o.kind != OBSTACLE_NONE || !comes)
 		return o;
 	/* A master that is not there would only be one more to make a majority of; and it may be
@@ -373,6 +391,10 @@ void plan_obstacle_text(
 		(void)snprintf(text, OBSTACLE_TEXT_MAX_BYTES,
 			"%u of %u masters are linked here, %u are needed", linked, c->n_masters,
 			plan_majority(c));
+		return;
+	case OBSTACLE_TOO_FEW_STAY:
+		(void)snprintf(text, OBSTACLE_TEXT_MAX_BYTES,
+			"%s %u is not linked here, and too few others stay", role, o.node);
 		return;
 	case OBSTACLE_NOT_LINKED:
 		(void)snprintf(

@@ -334,6 +334,21 @@ static void second_master_is_added_when_it_has_heard_the_first(void **state)
 	assert_result(1, "");
 }
 
+/* Danger: master 3 boots for the first time while the change waits for it. The new epoch ends that
+ * claim, and as one of two masters it abstains for ever. */
+static void no_removal_begins_that_needs_an_absent_master(void **state)
+{
+	(void)state;
+	char error[MEMBERS_ERROR_MAX_BYTES];
+	world(MASTERS, 0, MASTERS);
+	down(3);
+	begin(1, "\1\3", NULL);
+	later(LONG_S * SEC);
+	assert_int_equal(w.disk[2].accepted.epoch, 0);
+	assert_true(members_take_result(w.m[1], error));
+	assert_ptr_equal(strstr(error, "NOQUORUM master 3 is not linked here"), error);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -352,6 +367,7 @@ int main(void)
 		cmocka_unit_test(empty_change_refuses_no_setnodes),
 		cmocka_unit_test(setnodes_takes_the_place_of_the_empty_change),
 		cmocka_unit_test(second_master_is_added_when_it_has_heard_the_first),
+		cmocka_unit_test(no_removal_begins_that_needs_an_absent_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
 }
