@@ -452,7 +452,7 @@ void engine_step(
 uint64_t engine_wait_ns(const struct engine *e, const struct engine_time *now)
 {
 	if (e->ops.run_head != 0 || e->tickets.head != 0 || e->tickets.unswept != 0 ||
-		config_tick_due(e))
+		config_tick_due(e) || e->table.names_idle > NAMES_IDLE_MAX)
 		return 0;
 	uint64_t wait_ns = UINT64_MAX;
 	const uint64_t slow_due[] = {wheel_next_ns(&e->table.wheel), tombs_next_ns(&e->table.tombs),

@@ -224,8 +224,9 @@ struct result *op_reply(struct engine *e, struct op *op, enum outcome outcome)
 	};
 	if (outcome == OUT_OK)
 		return r;
-	if (op->prolonged && (outcome == OUT_BUSY || outcome == OUT_NOQUORUM))
-		r->outcome = outcome = OUT_UNKNOWN; /* those two say that nothing has changed */
+	if (op->prolonged &&
+		(outcome == OUT_BUSY || outcome == OUT_NOQUORUM || outcome == OUT_LIMIT))
+		r->outcome = outcome = OUT_UNKNOWN; /* those say that nothing has changed */
 	r->answered = (uint8_t)heard_of(e, op);
 	if (outcome == OUT_NOQUORUM)
 		e->stats.no_quorum++;

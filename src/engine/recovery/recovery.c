@@ -63,6 +63,12 @@ static bool clear(struct engine *e, const struct slot_job *j, struct gathered g)
 		lease_withdraw(e, g.hash, g.ref);
 		return true;
 	}
+	/* Nothing else ends an entry before its slot votes, so there would never be room. */
+	if (j->was_full && e->now.slow_ns >= l->end_ns) {
+		e->stats.expired += lease_is_live(l);
+		lease_end(e, g.hash, g.ref);
+		return true;
+	}
 	learn_forget_reports(e, l);
 	/* A coordinator that is away does not answer, but it may only act by the change later. */
 	bool there = l->node == e->cfg.self || e->masters.linked[l->node];
@@ -197,6 +203,7 @@ static void refuse_report(struct engine *e, struct slot_job *j)
 		j->state = JOB_NONE;
 	} else {
 		e->stats.sync_full++;
+		j->was_full = true;
 		j->state = JOB_CLEARING;
 		j->rest_until_ns = e->now.slow_ns + e->attempt_ns;
 		j->cursor = slot_first_hash(e, j->slot);

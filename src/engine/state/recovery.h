@@ -58,6 +58,7 @@ struct slot_job {
 	bool keeps;    /* LEARN: this master's own entries count as a report */
 	bool gives_up; /* LEARN: nobody can report; vote when the slot is empty */
 	bool open;     /* CLEARING: a promise has not been settled yet. COVERING: it has to wait */
+	bool was_full; /* CLEARING: a report has found no room */
 	uint16_t slot;
 	uint16_t finished;                /* bit per master index: its report is complete */
 	uint64_t floor_n;                 /* of the slot, the highest reported */

@@ -1,0 +1,129 @@
+/* The table of a master is full. Danger: it stays so with what nobody needs. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { TTL_MS = 60000, LEASES = 1000 };
+
+/* The result makes room for the next one. */
+static enum outcome await(struct fixture *f, uint64_t tag)
+{
+	enum outcome outcome = fixture_await(f, tag);
+	f->n_results = 0;
+	return outcome;
+}
+
+static const char *numbered(const char *prefix, unsigned number)
+{
+	static char text[32];
+	(void)snprintf(text, sizeof text, "%s%u", prefix, number);
+	return text;
+}
+
+static void one_mebibyte(struct engine_config *cfg)
+{
+	cfg->max_bytes = 1 << 20;
+	cfg->max_leases = 100000;
+}
+
+/* As a shard does: a tick only where the engine asks for one. */
+static void run_a_millisecond(struct fixture *f)
+{
+	struct engine_time next = {f->now_ns + 1000000, f->now_ns + 1000000, 0};
+	for (unsigned id = 1; id <= f->n; id++)
+		fixture_pause(f, id, engine_wait_ns(f->node[id].engine, &next) > 0);
+	fixture_run_ms(f, 1);
+	for (unsigned id = 1; id <= f->n; id++)
+		fixture_pause(f, id, false);
+	fixture_settle(f);
+}
+
+/* Each lock comes by a connection of its own. There is never more than one lease. */
+static void idle_names_do_not_fill_the_memory(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, one_mebibyte);
+	for (unsigned port = 32768; port < 53000; port++) {
+		struct op_request lock = {.kind = OP_LOCK,
+			.key = bytes_str("k"),
+			.value = bytes_str("v"),
+			.ttl_ms = TTL_MS,
+			.has_ttl = true,
+			.client = bytes_str(numbered("10.0.0.1:", port))};
+		assert_int_equal(await(f, fixture_op(f, 1, lock)), OUT_OK);
+		assert_int_equal(await(f, fixture_release(f, 1, "k", "v")), OUT_OK);
+		run_a_millisecond(f);
+	}
+	fixture_free(f);
+}
+
+static void few_leases(struct engine_config *cfg)
+{
+	cfg->max_leases = LEASES;
+}
+
+static void lock_many(struct fixture *f, const char *prefix, unsigned n, uint32_t ttl_ms)
+{
+	for (unsigned i = 0; i < n; i++)
+		assert_int_equal(
+			await(f, fixture_lock(f, 1, numbered(prefix, i), "v", ttl_ms)), OUT_OK);
+}
+
+static void link_third(struct fixture *f, bool up)
+{
+	for (unsigned id = 1; id <= f->n; id++)
+		if (id != 3)
+			fixture_link(f, 3, id, up);
+}
+
+/* Master 3 is cut off in a change of the masters, until its leases have ended and the others hold
+ * new ones. */
+static void ended_leases_keep_no_master_from_voting(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 4, few_leases);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 0, 4);
+	lock_many(f, "old", LEASES, 1500);
+	fixture_config_all(f, &after);
+	link_third(f, false);
+	fixture_run_ms(f, 3000);
+	lock_many(f, "new", LEASES / 3, TTL_MS);
+	link_third(f, true);
+	fixture_run_ms(f, 10000);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, fixture_stats(f, 3).slots);
+	fixture_free(f);
+}
+
+/* Only master 1 has had room for a longer value. An idempotent lock extends at the others, and then
+ * cannot write that value back. LIMIT would say that nothing has changed. */
+static void extension_beside_full_masters_is_unknown(void **state)
+{
+	(void)state;
+	static char large[4001];
+	struct fixture *f = fixture_new(3, one_mebibyte);
+	memset(large, 'x', sizeof large - 1);
+	fixture_lock_ok(f, 1, "k", "v", TTL_MS);
+	fixture_lock_missed_by(f, 2, 1, "a", large, TTL_MS);
+	fixture_lock_missed_by(f, 2, 1, "b", large, TTL_MS);
+	for (unsigned i = 0; await(f, fixture_lock(f, 1, numbered("x", i), "v", TTL_MS)) == OUT_OK;)
+		i++;
+	assert_int_equal(await(f, fixture_update(f, 1, "k", "v", large)), OUT_UNKNOWN);
+	fixture_run_ms(f, 10000);
+	assert_int_equal(await(f, fixture_lock_idempotent(f, 2, "k", "v", TTL_MS, 0)), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(idle_names_do_not_fill_the_memory),
+		cmocka_unit_test(ended_leases_keep_no_master_from_voting),
+		cmocka_unit_test(extension_beside_full_masters_is_unknown),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
