@@ -12,7 +12,7 @@ enum lease_flag {
 				* to be verified once more */
 	LEASE_HIDDEN = 1 << 3, /* a probe key of LAG */
 	LEASE_VERIFY = 1 << 4, /* ask the other masters whether they hold it */
-	LEASE_PASSED = 1 << 5, /* this master or another has passed the request on: promise.c */
+	LEASE_PASSED = 1 << 5, /* not to be passed on (again): promise.c */
 	/* What is not LIVE (protocol.md 2.3, 2.8). */
 	LEASE_REPORTED = 1 << 6,  /* other masters reported it; the slot does not vote yet */
 	LEASE_IN_DOUBT = 1 << 7,  /* a client may hold the key: the master refuses it */

@@ -444,7 +444,7 @@ static void fill(
 		.key_bytes = (uint16_t)s->key.len,
 		.value_bytes = (uint16_t)s->value.len,
 		.name = name_take(e, s->name),
-		.flags = flags | hidden_flag(s->key),
+		.flags = flags | LEASE_PASSED | hidden_flag(s->key), /* it is no vote to pass on */
 		.node = s->node,
 		.reports = !(s->flags & SYNC_SHADOW),
 	};
