@@ -144,6 +144,7 @@ enum mutant {
 	MUTANT_REMIND_UNVERIFIED, /* a queue owner does not verify its lock when a waiter reminds it
 				   */
 	MUTANT_REMIND_NEVER,      /* a waiter does not repeat a STAND that was answered */
+	MUTANT_REMIND_LENGTHENS,  /* a queue owner takes over later ends when a waiter reminds it */
 	MUTANT_OWNER_SILENT,      /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,        /* one master is enough to delete a promise */

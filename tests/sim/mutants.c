@@ -119,6 +119,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_TURN_KEPT] = "turn-kept",
 	[MUTANT_REMIND_UNVERIFIED] = "remind-unverified",
 	[MUTANT_REMIND_NEVER] = "remind-never",
+	[MUTANT_REMIND_LENGTHENS] = "remind-lengthens",
 	[MUTANT_OWNER_SILENT] = "owner-silent",
 	[MUTANT_QUERY_ONE] = "query-one",
 	[MUTANT_QUERY_UNSEALED] = "query-unsealed",

@@ -118,12 +118,28 @@ static void extension_beside_full_masters_is_unknown(void **state)
 	fixture_free(f);
 }
 
+/* Danger: what their verification has needed stays, and reports take it to the other masters. */
+static void repaired_locks_take_no_more_room(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	link_third(f, false);
+	lock_many(f, "k", LEASES / 2, TTL_MS);
+	link_third(f, true);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 8000);
+	assert_int_equal(fixture_stats(f, 3).leases, LEASES / 2);
+	assert_true(fixture_stats(f, 3).lease_bytes <= fixture_stats(f, 1).lease_bytes);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(idle_names_do_not_fill_the_memory),
 		cmocka_unit_test(ended_leases_keep_no_master_from_voting),
 		cmocka_unit_test(extension_beside_full_masters_is_unknown),
+		cmocka_unit_test(repaired_locks_take_no_more_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -141,6 +141,25 @@ static void copy_runs_out_while_it_is_verified(void **state)
 	assert_outlives_a_restart(f, 4000);
 }
 
+/* The other way: the lock runs out while its repair waits for a dead rival. */
+static void wait_for_a_rival_shuts_no_free_key(void **state)
+{
+	(void)state;
+	struct fixture *f = cluster(FAR);
+	fixture_delay(f, 1, 3, 0);
+	fixture_delay_reply(f, 0, FAR, MSG_TRYLOCK);
+	fixture_lock_ok(f, 1, "k", "holder", 3200);
+	fixture_run_ms(f, 1);
+	(void)fixture_lock(f, FAR, "k", "rival", LONG_MS);
+	fixture_crash(f, FAR);
+	fixture_let_go(f);
+	for (unsigned ms = 0; ms < 8000; ms += 100) {
+		fixture_run_ms(f, 100);
+		assert_int_equal(fixture_stats(f, 3).resync, 0);
+	}
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -150,6 +169,7 @@ int main(void)
 		cmocka_unit_test(first_question_is_lost),
 		cmocka_unit_test(confirm_joins_a_strangers_hint),
 		cmocka_unit_test(copy_runs_out_while_it_is_verified),
+		cmocka_unit_test(wait_for_a_rival_shuts_no_free_key),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -163,6 +163,26 @@ static void ticket_after_a_refusal_does_not_count(void **state)
 	assert_served(f, waiter);
 }
 
+/* Node 5 has no link to the queue owner, so master 3 keeps its ticket. Danger: each of the two
+ * takes over the other's end, which is later by the way of the answer. */
+static void reminders_make_no_lease_longer(void **state)
+{
+	(void)state;
+	enum { WAY_MS = 100 };
+	struct fixture *f = fixture_new_masters(NODES + 1, MASTERS, NULL);
+	fixture_move_apart(f, WAY_MS);
+	f->way_ms[OWNER][3] = f->way_ms[3][OWNER] = WAY_MS - 5;
+	fixture_cut(f, NODES + 1, OWNER, true);
+	fixture_link(f, NODES + 1, OWNER, false);
+	lock(f, 2, TTL_MS);
+	uint64_t first = wait_at(f, FAR, "first");
+	fixture_run_ms(f, 400);
+	uint64_t second = wait_at(f, NODES + 1, "second");
+	fixture_run_ms(f, TTL_MS + REMINDED_MS);
+	assert_true(fixture_is_ok(f, first) || fixture_is_ok(f, second));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -172,6 +192,7 @@ int main(void)
 		cmocka_unit_test(many_waiters_remind_more_seldom),
 		cmocka_unit_test(reminder_lets_nobody_overtake),
 		cmocka_unit_test(ticket_after_a_refusal_does_not_count),
+		cmocka_unit_test(reminders_make_no_lease_longer),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

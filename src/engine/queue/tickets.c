@@ -281,7 +281,7 @@ void ticket_remind(struct engine *e, uint64_t hash, struct bytes key)
 	if (!end_is_noticed(e, hash, key))
 		ticket_wake_next(e, hash, key);
 	else if (count_bits(e->masters.links_up) >= e->masters.blocking)
-		promise_verify_now(e, lease_find(e, hash, key));
+		promise_verify_for_waiter(e, lease_find(e, hash, key));
 }
 
 /* Nobody waits there any more. */

@@ -212,6 +212,27 @@ void promise_verify_now(struct engine *e, uint32_t ref)
 	(void)ask_fellows(e, ref);
 }
 
+void promise_verify_for_waiter(struct engine *e, uint32_t ref)
+{
+	if (!(lease_at(e, ref)->flags & LEASE_VERIFY)) {
+		lease_verify(e, ref);
+		lease_at(e, ref)->flags |= LEASE_REMINDED;
+	}
+	(void)ask_fellows(e, ref);
+}
+
+/* A side record that only the probe has needed would stay, and be copied with each report. */
+static void drop_idle_side(struct engine *e, struct lease *l)
+{
+	const struct side *side = arena_at(&e->table.arena, l->side);
+	struct version first = {l->token, l->cid, 0};
+	if (version_cmp(side->vb, first) != 0 || version_cmp(side->pb, first) != 0 ||
+		side->last_op != 0 || side->rival_until_ns != 0)
+		return;
+	block_dispose(e, l->side, sizeof *side);
+	l->side = 0;
+}
+
 /* So many hold the instance that the others cannot rule it out: there is nothing to verify, and
  * other entries need the probe. */
 static void note_holder(struct engine *e, struct probe *p, uint16_t by)
@@ -221,6 +242,7 @@ static void note_holder(struct engine *e, struct probe *p, uint16_t by)
 	if (count_bits(p->holds) + 1U < e->masters.majority || !lease_is_live(l))
 		return;
 	promise_drop_answers(e, l);
+	drop_idle_side(e, l);
 	if (l->flags & LEASE_UNCONFIRMED)
 		return; /* it is asked about again */
 	/* A reason that came after the question needs another one. */
@@ -234,7 +256,7 @@ static void keep_up(struct engine *e, struct lease *l, const struct msg *m)
 	struct sync_entry theirs = {.vb = m->b,
 		.remaining_ns = m->remaining_ns,
 		.flags = m->flags & MSG_HEARSAY ? SYNC_HEARSAY : 0};
-	if (lease_is_visible(l))
+	if (lease_is_visible(l) && !(l->flags & LEASE_REMINDED))
 		repair_end(e, l, &theirs);
 }
 

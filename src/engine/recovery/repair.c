@@ -433,10 +433,9 @@ static void repair_due(struct engine *e, struct repair *h)
 	switch ((enum repair_state)h->state) {
 	case REPAIR_LATER:
 		ref = lease_find(e, h->hash, repair_key(e, h));
-		if (h->rival)
-			stop_voting(e, h);
-		else if (ref == 0 || is_promised(lease_at(e, ref)) ||
-			 (lease_at(e, ref)->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT)
+		h->rival = false; /* the lock may have ended during that wait */
+		if (ref == 0 || is_promised(lease_at(e, ref)) ||
+			(lease_at(e, ref)->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT)
 			ask(e, h, REPAIR_CHECK);
 		else
 			repair_free(e, h); /* here by now */

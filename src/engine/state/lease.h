@@ -25,7 +25,8 @@ enum lease_flag {
 	LEASE_COPY = 1 << 11,     /* a replica's copy, from a master's log */
 	LEASE_EXTENDED = 1 << 12, /* an EXTEND came after the last PREPARE: shorten.h */
 	LEASE_SHORTENED =
-		1 << 13, /* its holder has asked for an earlier end than others may know */
+		1 << 13,          /* its holder has asked for an earlier end than others may know */
+	LEASE_REMINDED = 1 << 14, /* it is verified only because of a waiter's reminder */
 	LEASE_NOT_LIVE = LEASE_REPORTED | LEASE_IN_DOUBT | LEASE_IN_REPAIR,
 	LEASE_UNSEEN = LEASE_NOT_LIVE | LEASE_UNCONFIRMED, /* hidden from this node's readers */
 };

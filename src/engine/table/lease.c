@@ -293,6 +293,7 @@ void lease_verify(struct engine *e, uint32_t ref)
 	struct lease *l = lease_at(e, ref);
 	if (l->flags & LEASE_UNCONFIRMED)
 		return;
+	l->flags &= (uint16_t)~LEASE_REMINDED;
 	if (l->flags & LEASE_VERIFY) {
 		l->flags |= LEASE_ASKED;
 		return;
