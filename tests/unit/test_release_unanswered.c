@@ -342,6 +342,41 @@ static void test_doubled_release_is_answered_alike(void **state)
 	fixture_free(f);
 }
 
+static bool delay_extend_after_accept(
+	struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	if (m->type == MSG_ACCEPT) {
+		f->lose = NULL;
+		fixture_delay(f, from, 0, MSG_EXTEND);
+	}
+	return false;
+}
+
+/* The lock ends behind the write of an idempotent lock, whose next attempt finds another one of its
+ * value. The danger: it takes that one up without a ballot. */
+static void test_each_attempt_takes_a_lock_up_under_a_new_ballot(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(5, 3, NULL);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	f->lose = delay_extend_after_accept;
+	uint64_t tag = take_up(f, 4);
+	fixture_run_ms(f, 5);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "x")), OUT_OK);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	assert_null(fixture_result(f, tag));
+	f->n_rules = 0;
+	fixture_delay(f, 5, 0, MSG_RELEASE);
+	(void)fixture_release(f, 5, "a", "x");
+	fixture_run_ms(f, 60);
+	fixture_crash(f, 5);
+	fixture_let_go_of(f, MSG_EXTEND);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	fixture_let_go(f);
+	assert_int_not_equal(fixture_lock_at_last(f, 3, "a", "y", 30000), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -358,6 +393,7 @@ int main(void)
 		cmocka_unit_test(test_release_is_repeated_to_a_master_that_refused_it),
 		cmocka_unit_test(test_lag_repeats_its_release_as_often_as_others),
 		cmocka_unit_test(test_doubled_release_is_answered_alike),
+		cmocka_unit_test(test_each_attempt_takes_a_lock_up_under_a_new_ballot),
 	};
 	return cmocka_run_group_tests_name("release_unanswered", tests, NULL, NULL);
 }
