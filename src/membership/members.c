@@ -117,8 +117,8 @@ static void adopt(struct members *m, uint64_t now_ns, const struct membership *c
 /* A former life of this node may have voted in the change away from an epoch that it knew, and in
  * no later one: the gate had let that change begin, so a majority of the masters knew that epoch.
  * Once a majority without this node has told what it knows, every such epoch is known here, and
- * changes away from later ones are open to this node again. A master that has forgotten as much
- * knows only its options, and does not count. */
+ * changes away from later ones are open to this node again. A master that abstains does not count:
+ * the gate may have counted a former life of it, which knew one epoch more. */
 static void remember(struct members *m)
 {
 	const struct membership *c = &m->reg.committed;
@@ -127,7 +127,7 @@ static void remember(struct members *m)
 		return;
 	for (unsigned i = 0; i < c->n_masters; i++) {
 		const struct members_peer *p = &m->peers[c->masters[i].id];
-		heard += p->remembers && p->epoch <= c->epoch;
+		heard += p->vouches && p->epoch <= c->epoch;
 	}
 	m->forgetful = heard < plan_majority(c);
 	if (m->forgetful || !members_abstains(m))
@@ -226,8 +226,8 @@ static bool take_from(struct members *m, uint8_t node, struct config_msg *ret)
 		o->news = false;
 		ret->kind = CONFIG_NEWS;
 		ret->config = m->reg.committed;
-		if (m->forgetful)
-			ret->b = abstention;
+		if (members_abstains(m))
+			ret->b = m->forgetful ? abstention : last_abstention;
 		return ret->epoch != 0;
 	}
 	if (o->answer != 0) {
@@ -315,8 +315,10 @@ static void hear_progress(struct members *m, uint8_t from, const struct config_m
 	p->epoch = msg->epoch;
 	p->moved_epoch = msg->moved_epoch;
 	p->synced_epoch = msg->synced_epoch;
-	if (msg->kind == CONFIG_NEWS)
-		p->remembers = msg->b.n == 0;
+	if (msg->kind == CONFIG_NEWS) {
+		p->remembers = ballot_compare(msg->b, abstention) != 0;
+		p->vouches = msg->b.n == 0;
+	}
 	if (msg->synced_epoch > m->merged[from])
 		m->merged[from] = msg->synced_epoch;
 }
@@ -378,7 +380,7 @@ void members_link(struct members *m, uint64_t now_ns, uint8_t node, bool up, con
 	p->linked = up;
 	p->epoch = p->moved_epoch = p->synced_epoch = 0;
 	p->slots_in_sync = 0;
-	p->remembers = false;
+	p->remembers = p->vouches = false;
 	m->out[node] = (struct outgoing){.news = up, .request = up && change_asks(m, node)};
 	go_on(m, now_ns);
 }

@@ -48,13 +48,14 @@ enum { MEMBERS_ERROR_MAX_BYTES = 400, MEMBERS_TEXT_MAX_BYTES = 160 };
 /* What is known of a node. */
 struct members_peer {
 	bool linked;
-	bool follows; /* it takes a longer max-lease or an empty change, and keeps that on disk */
+	bool follows;  /* it takes a longer max-lease or an empty change, and keeps that on disk */
+	bool misnames; /* it knows a master by another address than this node does */
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];      /* as it says itself; "": never heard of */
 	uint64_t epoch, moved_epoch, synced_epoch; /* by its last message of this link; 0: none */
 	uint16_t slots_in_sync;                    /* as last told; for the progress text */
-	bool remembers; /* by its last news of this link it knows each epoch in which it has voted
-			 */
-	bool misnames;  /* it knows a master by another address than this node does */
+	/* By its last news of this link: */
+	bool remembers; /* it knows each epoch in which it has voted */
+	bool vouches;   /* and each that it has ever told of: it does not abstain */
 };
 
 struct members; /* members.c; members_bytes() large, no pointers to the outside */

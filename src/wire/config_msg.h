@@ -11,8 +11,8 @@ struct change_ballot {
 };
 
 enum config_msg_kind {
-	CONFIG_NEWS = 1, /* config: committed at the sender; b: not none if it may have forgotten
-			    later ones. The first release never says so */
+	CONFIG_NEWS = 1, /* config: committed at the sender; b: what it has promised, if it
+			    abstains (members.c). The first release never says so */
 	CONFIG_PREPARE,  /* b */
 	CONFIG_PROMISE,  /* b; accepted_at and config: accepted before, or none */
 	CONFIG_ACCEPT,   /* b; config: proposed */

@@ -231,6 +231,8 @@ enum mutant {
 	MUTANT_CONFIG_VOLATILE,   /* a promise about the next configuration is not written */
 	MUTANT_ABSTAINS_ON,       /* a master that has lost its file makes no empty change */
 	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
+	MUTANT_ABSTAINER_VOUCHES, /* a master that still abstains counts for one that has lost its
+				     file */
 	MUTANT_JOINER_FORGETFUL,  /* a node becomes a master before it has heard a majority of the
 				     masters */
 	MUTANT_EMPTY_FINISHES,    /* an empty change finishes a step of a failed SETNODES */

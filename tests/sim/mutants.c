@@ -200,6 +200,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_CONFIG_VOLATILE] = "config-volatile",
 	[MUTANT_ABSTAINS_ON] = "abstains-on",
 	[MUTANT_FORGETFUL_VOUCHES] = "forgetful-vouches",
+	[MUTANT_ABSTAINER_VOUCHES] = "abstainer-vouches",
 	[MUTANT_JOINER_FORGETFUL] = "joiner-forgetful",
 	[MUTANT_EMPTY_FINISHES] = "empty-finishes",
 	[MUTANT_EMPTY_HASTY] = "empty-hasty",

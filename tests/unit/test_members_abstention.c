@@ -349,6 +349,103 @@ static void no_removal_begins_that_needs_an_absent_master(void **state)
 	assert_ptr_equal(strstr(error, "NOQUORUM master 3 is not linked here"), error);
 }
 
+static bool hears[N + 1][N + 1]; /* to, from; else messages are lost, and the link stays up */
+static bool news_lost[N + 1][N + 1];
+
+/* Only nodes of one group hear each other. Ids as bytes of a string. */
+static void split(const char *one, const char *other)
+{
+	for (int a = 1; a <= N; a++)
+		for (int b = 1; b <= N; b++)
+			hears[a][b] = (strchr(one, a) != NULL && strchr(one, b) != NULL) ||
+				      (strchr(other, a) != NULL && strchr(other, b) != NULL);
+}
+
+static bool send_all(unsigned id)
+{
+	struct config_msg msg;
+	uint8_t to;
+	bool sent = false;
+	for (; members_take_message(w.m[id], &to, &msg); sent = true)
+		if (hears[to][id] && !(msg.kind == CONFIG_NEWS && news_lost[to][id]))
+			tell(to, id, &msg);
+	return sent;
+}
+
+/* Until five masters have nothing to say. */
+static void after_ms(unsigned ms)
+{
+	struct members_register reg;
+	w.now_ns += ms * MS;
+	for (unsigned id = 1; id <= 5; id++)
+		members_tick(w.m[id], w.now_ns);
+	for (bool busy = true; busy;) {
+		busy = false;
+		for (unsigned id = 1; id <= 5; id++) {
+			save(id);
+			in_sync(id);
+			busy |= send_all(id);
+			busy |= members_wants_write(w.m[id], &reg);
+		}
+	}
+}
+
+/* Master 3 is cut off, and does not notice. */
+static void lose_file_unseen(unsigned id)
+{
+	w.disk[id] = (struct members_register){.committed = config_of(5, 3)};
+	boot(id, true);
+	all_follow();
+	w.slow[id] = true;
+	for (unsigned other = 1; other <= 5; other++)
+		if (other != 3)
+			link_both(id, other, true);
+	split("\1\2\4\5", "\3");
+	after_ms(500);
+}
+
+/* Danger: master 2 knew epoch 2 and has forgotten that, but the gate of 3 counts it. On its word
+ * master 1 forgets its promise for epoch 3, which 3 and 4 then decide in two ways. */
+static void master_that_abstains_vouches_for_nobody(void **state)
+{
+	(void)state;
+	const char *masters = "\1\2\3\4\5";
+	world(5, 3, 5);
+	all_follow();
+	split(masters, "");
+	memset(news_lost, true, sizeof news_lost);
+	news_lost[2][3] = news_lost[3][2] = false;
+	begin(3, masters, "\10"); /* two steps */
+	after_ms(0);
+	memset(news_lost, false, sizeof news_lost);
+	assert_int_equal(epoch_at(2), 2);
+
+	lose_file_unseen(2);
+	assert_int_equal(epoch_at(2), 1);
+	split("\2\4\5", "\1\3");
+	after_ms(500);
+	assert_int_equal(w.disk[1].promised.node, 3);
+	lose_file_unseen(1);
+	split("\1\4\5", "\2\3");
+	link_both(2, 3, true);
+	after_ms(0);
+	assert_int_equal(w.disk[2].accepted.epoch, 3);
+
+	hears[1][2] = hears[4][2] = hears[5][2] = true;
+	after_ms(500);
+	w.slow[1] = false;
+	split("\1\4\5", "\2\3");
+	after_ms(500);
+	assert_int_equal(epoch_at(4), 2);
+	news_lost[1][4] = news_lost[5][4] = true;
+	begin(4, masters, "\7");
+	after_ms(0);
+	hears[3][5] = hears[5][3] = true;
+	after_ms(500);
+	assert_true(epoch_at(3) != epoch_at(4) ||
+		    membership_same(members_current(w.m[3]), members_current(w.m[4])));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -368,6 +465,7 @@ int main(void)
 		cmocka_unit_test(setnodes_takes_the_place_of_the_empty_change),
 		cmocka_unit_test(second_master_is_added_when_it_has_heard_the_first),
 		cmocka_unit_test(no_removal_begins_that_needs_an_absent_master),
+		cmocka_unit_test(master_that_abstains_vouches_for_nobody),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
 }
