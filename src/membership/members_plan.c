@@ -288,20 +288,36 @@ bool plan_allows_empty(const struct members *m)
 	return node_obstacle(m, m->self).kind == OBSTACLE_NONE && gate(m).kind == OBSTACLE_NONE;
 }
 
-/* A master that the change needs must be there before it: a first boot that meets it abstains. */
+static bool remembers(const struct members *m, uint8_t node)
+{
+	return node == m->self ? !m->forgetful : m->peers[node].remembers;
+}
+
+/* Would this master abstain after the next change, too? So does a first boot that has not voted. */
+static struct obstacle may_abstain(const struct members *m, uint8_t node)
+{
+	struct obstacle o = node_obstacle(m, node);
+	if (o.kind == OBSTACLE_NOT_LINKED)
+		return (struct obstacle){OBSTACLE_TOO_FEW_STAY, node};
+	if (o.kind == OBSTACLE_NONE && !remembers(m, node))
+		return (struct obstacle){OBSTACLE_FORGETFUL, node};
+	return o;
+}
+
+/* Those who stay must be able to decide the change after this one, or none is ever made. */
 static struct obstacle enough_stay(const struct members *m, uint8_t leaves)
 {
 	const struct membership *c = &m->reg.committed;
-	struct obstacle o = {OBSTACLE_NONE, 0};
-	unsigned linked = 0;
+	struct obstacle last = {OBSTACLE_NONE, 0};
+	unsigned able = 0;
 	for (unsigned i = 0; i < c->n_masters; i++) {
-		uint8_t node = c->masters[i].id;
-		if (node != leaves && m->peers[node].linked)
-			linked++;
-		else if (node != leaves)
-			o = (struct obstacle){OBSTACLE_TOO_FEW_STAY, node};
+		if (c->masters[i].id == leaves)
+			continue;
+		struct obstacle o = may_abstain(m, c->masters[i].id);
+		able += o.kind == OBSTACLE_NONE;
+		last = o.kind != OBSTACLE_NONE ? o : last;
 	}
-	return 2 * linked >= c->n_masters ? (struct obstacle){OBSTACLE_NONE, 0} : o;
+	return 2 * able >= c->n_masters ? (struct obstacle){OBSTACLE_NONE, 0} : last;
 }
 
 struct obstacle plan_obstacle(
@@ -332,8 +348,7 @@ struct obstacle plan_obstacle(
 		return (struct obstacle){OBSTACLE_NOT_LINKED, s.node};
 	if (m->peers[s.node].epoch != m->reg.committed.epoch)
 		return (struct obstacle){OBSTACLE_BEHIND, s.node};
-	bool remembers = s.node == m->self ? !m->forgetful : m->peers[s.node].remembers;
-	if (s.kind != STEP_ADD_REPLICA && !remembers)
+	if (s.kind != STEP_ADD_REPLICA && !remembers(m, s.node))
 		return (struct obstacle){OBSTACLE_FORGETFUL, s.node};
 	return o;
 }

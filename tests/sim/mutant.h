@@ -235,6 +235,9 @@ enum mutant {
 				     file */
 	MUTANT_JOINER_FORGETFUL,  /* a node becomes a master before it has heard a majority of the
 				     masters */
+	MUTANT_STAYER_UNSYNCED,   /* a removal counts on a master that does not vote yet */
+	MUTANT_STAYER_FORGETFUL,  /* or on one that has not heard a majority since it lost its file
+				   */
 	MUTANT_EMPTY_FINISHES,    /* an empty change finishes a step of a failed SETNODES */
 	MUTANT_EMPTY_HASTY,       /* ... begins before its master votes */
 	MUTANT_EMPTY_UNFOLLOWED,  /* ... beside a node that would not keep it */

@@ -250,7 +250,7 @@ static void test_members_forgetful_abstains_once(void **state)
 	tell(1, 2, &msg);
 	save(1);
 	assert_int_equal(w.disk[1].accepted.epoch, 0);
-	settle();
+	later(SEC); /* its next news say that it has heard them */
 	/* Two others are enough; it may have to know the new one, and does not count for the old.
 	 */
 	begin(2, "\1\2", NULL);

@@ -446,6 +446,41 @@ static void master_that_abstains_vouches_for_nobody(void **state)
 		    membership_same(members_current(w.m[3]), members_current(w.m[4])));
 }
 
+/* Danger: the new epoch ends the first boot of master 3, and as one of two it abstains for ever. */
+static void no_removal_begins_that_needs_a_master_before_its_first_vote(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, MASTERS);
+	w.slow[3] = true;
+	settle();
+	begin(1, "\1", NULL);
+	later(SEC);
+	assert_int_equal(w.disk[2].accepted.epoch, 0);
+	assert_int_equal(epoch_at(1), 1);
+	w.slow[3] = false;
+	later(SEC);
+	assert_result(1, "");
+}
+
+/* Master 3 votes after its quarantine, but has never heard master 2. The same danger. */
+static void no_removal_begins_that_needs_a_forgetful_master(void **state)
+{
+	(void)state;
+	world(MASTERS, 0, ALL);
+	lose_file(3);
+	link_both(1, 3, true);
+	begin(1, "\1\3", NULL);
+	later(SEC);
+	assert_text(
+		1, 1, 1, "remove master 2: master 3 has not heard a majority of the masters yet");
+	link_to_all(3);
+	later(SEC);
+	assert_result(1, "");
+	begin(1, "\1\3\4", NULL);
+	later(SEC);
+	assert_result(1, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -466,6 +501,8 @@ int main(void)
 		cmocka_unit_test(second_master_is_added_when_it_has_heard_the_first),
 		cmocka_unit_test(no_removal_begins_that_needs_an_absent_master),
 		cmocka_unit_test(master_that_abstains_vouches_for_nobody),
+		cmocka_unit_test(no_removal_begins_that_needs_a_master_before_its_first_vote),
+		cmocka_unit_test(no_removal_begins_that_needs_a_forgetful_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
 }
