@@ -25,8 +25,7 @@ void lock_start(struct engine *e, struct op *op)
 									 : e->cfg.max_lease_ms;
 	const struct queue *l = queue_find(e, op->hash, op_key(e, op));
 	bool behind = l != NULL && l->lock_head != 0;
-	if (count_bits(masters_reachable(e, op->slot)) < e->masters.majority &&
-		!config_is_fresh(e)) {
+	if (!majority_is_reachable(e, op->slot) && !config_is_fresh(e)) {
 		op_finish(e, op, OUT_NOQUORUM);
 		return;
 	}

@@ -72,7 +72,7 @@ void release_start(struct engine *e, struct op *op)
 	op->held_ns = l == NULL ? 0 : lease_held_ns(l, &e->now);
 	bool sticky = l != NULL && lease_is_sticky(e, l, op->slot) &&
 		      release_is_of(e, op, l->token, lease_value(l)) &&
-		      count_bits(masters_reachable(e, op->slot)) >= e->masters.majority;
+		      majority_is_reachable(e, op->slot);
 	if (sticky)
 		release_send(e, op, lease_uid(l), lease_pb(e, l), lease_last_op(e, l));
 	else if (op->idempotent && l != NULL)
@@ -293,7 +293,7 @@ static void send_again_later(struct engine *e, struct op *op)
 void release_voided(struct engine *e, struct op *op)
 {
 	bool in_time = may_send_again(e, op);
-	bool enough = count_bits(masters_reachable(e, op->slot)) >= e->masters.majority;
+	bool enough = majority_is_reachable(e, op->slot);
 	op->resend = false;
 	if (in_time && enough)
 		release_send(e, op, op->uid, op->b, op->base_op);

@@ -127,7 +127,7 @@ void update_start(struct engine *e, struct op *op)
 	struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
 	bool sticky = l != NULL && lease_is_sticky(e, l, op->slot) && token_matches(op, l->token) &&
 		      bytes_eq(lease_value(l), op_value(e, op)) && !shorten_is_due(e, op, l) &&
-		      count_bits(masters_reachable(e, op->slot)) >= e->masters.majority;
+		      majority_is_reachable(e, op->slot);
 	if (!sticky) {
 		op_prepare(e, op, GOAL_UPDATE);
 		return;

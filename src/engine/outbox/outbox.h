@@ -81,6 +81,12 @@ uint16_t recent_before(const struct engine *e);
 /* A bit for each linked master, and for this one if it votes in the slot. */
 uint16_t masters_reachable(const struct engine *e, uint16_t slot);
 
+/* Can an attempt of this node get enough votes? */
+static inline bool majority_is_reachable(const struct engine *e, uint16_t slot)
+{
+	return count_bits(masters_reachable(e, slot)) >= e->masters.majority;
+}
+
 /* ---- ballot.c ---- */
 uint64_t ballot_next(struct engine *e);
 void ballot_merge(struct engine *e, uint64_t n);

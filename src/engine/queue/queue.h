@@ -20,12 +20,6 @@ struct op *queue_head_of(const struct engine *e, uint64_t hash, struct bytes key
 /* Let @head try to take the lock. If an attempt runs, it tries once more after that. */
 void queue_wake(struct engine *e, struct op *head);
 
-/* Can an attempt of this node get enough votes? */
-static inline bool majority_is_reachable(const struct engine *e, uint16_t slot)
-{
-	return count_bits(masters_reachable(e, slot)) >= e->masters.majority;
-}
-
 /* ---- owners.c: which master keeps the queue of a key ---- */
 /* Index of the master that breaks a tie between rivals: the first in rendezvous order that may vote
  * in this attempt. Safety never depends on it. */
