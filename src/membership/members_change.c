@@ -68,6 +68,15 @@ static uint64_t progress(const struct members *m)
 	return sum;
 }
 
+/* NOQUORUM if too few masters could vote on the change: they are away, or they abstain. */
+static const char *error_word(const struct members *m, struct obstacle o)
+{
+	bool away = o.kind == OBSTACLE_TOO_FEW || o.kind == OBSTACLE_TOO_FEW_STAY;
+	bool abstains = o.kind == OBSTACLE_FORGETFUL &&
+			membership_role(&m->reg.committed, o.node) == ROLE_MASTER;
+	return away || abstains ? "NOQUORUM" : "NOTREADY";
+}
+
 static void round_begin(struct members *m, uint64_t now_ns, struct step step);
 
 static bool wait_advance(struct members *m, uint64_t now_ns)
@@ -91,8 +100,7 @@ static bool wait_advance(struct members *m, uint64_t now_ns)
 		return false;
 	char what[OBSTACLE_TEXT_MAX_BYTES], error[MEMBERS_ERROR_MAX_BYTES];
 	plan_obstacle_text(m, o, what);
-	bool too_few = o.kind == OBSTACLE_TOO_FEW || o.kind == OBSTACLE_TOO_FEW_STAY;
-	(void)snprintf(error, sizeof error, "%s %s", too_few ? "NOQUORUM" : "NOTREADY", what);
+	(void)snprintf(error, sizeof error, "%s %s", error_word(m, o), what);
 	change_fail(m, &m->reg.committed, error);
 	return true;
 }

@@ -481,6 +481,21 @@ static void no_removal_begins_that_needs_a_forgetful_master(void **state)
 	assert_result(1, "");
 }
 
+/* Programs know this refusal as NOQUORUM: waiting does not help while master 2 is away. */
+static void removal_that_needs_a_forgetful_master_says_noquorum(void **state)
+{
+	(void)state;
+	char error[MEMBERS_ERROR_MAX_BYTES];
+	world(MASTERS, 0, MASTERS);
+	down(2);
+	lose_file(3);
+	link_both(1, 3, true);
+	begin(1, "\1\3", NULL);
+	later(LONG_S * SEC);
+	assert_true(members_take_result(w.m[1], error));
+	assert_ptr_equal(strstr(error, "NOQUORUM master 3 has not heard a majority"), error);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -503,6 +518,7 @@ int main(void)
 		cmocka_unit_test(master_that_abstains_vouches_for_nobody),
 		cmocka_unit_test(no_removal_begins_that_needs_a_master_before_its_first_vote),
 		cmocka_unit_test(no_removal_begins_that_needs_a_forgetful_master),
+		cmocka_unit_test(removal_that_needs_a_forgetful_master_says_noquorum),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
 }
