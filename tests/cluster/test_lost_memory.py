@@ -2,7 +2,7 @@
 """Nodes that lose their state files, or get old ones, while the members change."""
 import shutil
 
-from harness import PATIENT, Cluster, TestCase, eventually, main
+from harness import PATIENT, Cluster, TestCase, eventually, main, node_states
 from load import agreed
 
 OPTIONS = {"max_lease": 4000, "attempt_time": 500, **PATIENT}
@@ -85,6 +85,19 @@ class LostMemory(TestCase):
         eventually(lambda: "not the first boot" in two.log(), "the claim ends", 20)
         one.start(new_cluster=False)
         eventually(lambda: HAS_ABSTAINED in two.log(), "it abstains until its empty change", 20)
+
+    def test_a_shrink_beside_a_late_first_boot(self) -> None:
+        """The danger: 2 leaves before 3 has voted, and as one of two masters 3 abstains for ever."""
+        cluster = Cluster(3, start=False, **OPTIONS)
+        self.addCleanup(cluster.abandon)
+        one, two, three = cluster.nodes
+        one.start()
+        two.start()
+        with one.client() as client:
+            eventually(lambda: all(node_states(client)[node.id][0] == b"active" for node in (one, two)), "two vote")
+            three.start()
+            eventually(lambda: node_states(client)[three.id][0] in (b"quarantine", b"active"), "3 is linked")
+        self.assertEqual(cluster.set_nodes((1,), timeout=60), b"OK")
 
     def test_a_cluster_that_began_with_one_node(self):
         cluster = self.cluster_of(1)
