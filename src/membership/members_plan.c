@@ -293,31 +293,40 @@ static bool remembers(const struct members *m, uint8_t node)
 	return node == m->self ? !m->forgetful : m->peers[node].remembers;
 }
 
-/* Would this master abstain after the next change, too? So does a first boot that has not voted. */
-static struct obstacle may_abstain(const struct members *m, uint8_t node)
+/* Is this master unable to vote on the next change? */
+static struct obstacle lacks_vote(const struct members *m, uint8_t node)
 {
-	struct obstacle o = node_obstacle(m, node);
-	if (o.kind == OBSTACLE_NOT_LINKED)
+	if (!m->peers[node].linked)
 		return (struct obstacle){OBSTACLE_TOO_FEW_STAY, node};
-	if (o.kind == OBSTACLE_NONE && !remembers(m, node))
+	if (!remembers(m, node))
 		return (struct obstacle){OBSTACLE_FORGETFUL, node};
-	return o;
+	return (struct obstacle){OBSTACLE_NONE, 0};
 }
 
-/* Those who stay must be able to decide the change after this one, or none is ever made. */
+/* Those who stay must be able to decide the change after this one, or none is ever made. A first
+ * boot that is not in sync yet would abstain then. That passes, so it is told last. */
 static struct obstacle enough_stay(const struct members *m, uint8_t leaves)
 {
 	const struct membership *c = &m->reg.committed;
-	struct obstacle last = {OBSTACLE_NONE, 0};
-	unsigned able = 0;
+	struct obstacle lasting = {OBSTACLE_NONE, 0}, passing = lasting;
+	unsigned voters = 0, ready = 0;
 	for (unsigned i = 0; i < c->n_masters; i++) {
-		if (c->masters[i].id == leaves)
+		uint8_t node = c->masters[i].id;
+		if (node == leaves)
 			continue;
-		struct obstacle o = may_abstain(m, c->masters[i].id);
-		able += o.kind == OBSTACLE_NONE;
-		last = o.kind != OBSTACLE_NONE ? o : last;
+		struct obstacle o = lacks_vote(m, node);
+		if (o.kind != OBSTACLE_NONE) {
+			lasting = o;
+			continue;
+		}
+		voters++;
+		o = node_obstacle(m, node);
+		ready += o.kind == OBSTACLE_NONE;
+		passing = o.kind != OBSTACLE_NONE ? o : passing;
 	}
-	return 2 * able >= c->n_masters ? (struct obstacle){OBSTACLE_NONE, 0} : last;
+	if (2 * voters < c->n_masters)
+		return lasting;
+	return 2 * ready < c->n_masters ? passing : (struct obstacle){OBSTACLE_NONE, 0};
 }
 
 struct obstacle plan_obstacle(

@@ -496,6 +496,28 @@ static void removal_that_needs_a_forgetful_master_says_noquorum(void **state)
 	assert_ptr_equal(strstr(error, "NOQUORUM master 3 has not heard a majority"), error);
 }
 
+/* Masters 3 and 4 abstain. That one of them still learns is not what holds up the change. */
+static void noquorum_does_not_depend_on_the_master_that_still_learns(void **state)
+{
+	(void)state;
+	for (unsigned slow = 3; slow <= 4; slow++) {
+		char error[MEMBERS_ERROR_MAX_BYTES];
+		world(5, 0, 5);
+		down(5);
+		lose_file_of(5, 3);
+		lose_file_of(5, 4);
+		w.slow[slow] = true;
+		for (unsigned id = 1; id <= 2; id++) {
+			link_both(id, 3, true);
+			link_both(id, 4, true);
+		}
+		begin(1, "\1\2\3\4", NULL);
+		later(LONG_S * SEC);
+		assert_true(members_take_result(w.m[1], error));
+		assert_ptr_equal(strstr(error, "NOQUORUM"), error);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -519,6 +541,7 @@ int main(void)
 		cmocka_unit_test(no_removal_begins_that_needs_a_master_before_its_first_vote),
 		cmocka_unit_test(no_removal_begins_that_needs_a_forgetful_master),
 		cmocka_unit_test(removal_that_needs_a_forgetful_master_says_noquorum),
+		cmocka_unit_test(noquorum_does_not_depend_on_the_master_that_still_learns),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
 }
