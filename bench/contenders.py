@@ -51,8 +51,8 @@ class Contender:
             servers.stop(nodes)
 
 
-def start_lockers(n, core, io="auto", tls=False):
-    return servers.start_lockers(n, core=core, tls=tls, options=[
+def start_lockers(n, core, io="auto", tls=False, program=servers.LOCKERD):
+    return servers.start_lockers(n, core=core, tls=tls, program=program, options=[
         "--max-leases", 16000000, "--max-lease", TTL_MS, "--io", io])
 
 

@@ -242,7 +242,7 @@ def start_redis(core=None, program="redis-server", tls=False):
     return server
 
 
-def start_lockers(n=1, core=None, options=(), ephemeral=True, tls=False):
+def start_lockers(n=1, core=None, options=(), ephemeral=True, tls=False, program=LOCKERD):
     """@n nodes, one thread each; @core: all of them there."""
     ports = free_ports(3 * n)
     if tls:
@@ -252,7 +252,7 @@ def start_lockers(n=1, core=None, options=(), ephemeral=True, tls=False):
     nodes = []
     for i in range(n):
         nodes.append(Server("lockerd", ports[i], [
-            LOCKERD, "--id", i + 1, "--listen", f"127.0.0.1:{ports[i]}",
+            program, "--id", i + 1, "--listen", f"127.0.0.1:{ports[i]}",
             "--peer-listen", f"127.0.0.1:{ports[n + i]}", "--cluster", "bench",
             "--masters", masters, "--threads", 1, "--pin", "off", "--new-cluster",
             *(["--ephemeral"] if ephemeral else ["--state-dir", os.path.join(folder(), str(i))]),

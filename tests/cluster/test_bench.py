@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -155,6 +156,29 @@ class Login(unittest.TestCase):
                 self.assertEqual(done.returncode, status, done.stderr)
             self.assertIn("WRONGPASS", done.stderr)
             cluster.close()
+
+
+@unittest.skipUnless({0, 1} <= os.sched_getaffinity(0), "needs processors 0 and 1")
+class Turns(unittest.TestCase):
+    def turns(self, *words: str) -> "subprocess.CompletedProcess[str]":
+        script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../bench/turns.py")
+        build = os.path.dirname(os.path.dirname(os.path.abspath(LOCKER_BENCH)))
+        return subprocess.run([sys.executable, script, "--rounds", "1", "--seconds", "1", "--connections", "2", *words],
+                              env={**os.environ, "LOCKER_BUILD": build}, capture_output=True, text=True, timeout=120,
+                              check=False)
+
+    def test_each_build_is_divided_by_the_first(self) -> None:
+        done = self.turns("--workload", "cycle", "--pipeline", "1", "this", "this")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        first, second = ([float(cell.split()[0]) for cell in row.split("|")[2:4]]
+                         for row in done.stdout.splitlines()[2:])
+        self.assertEqual(first[1], 1)
+        self.assertAlmostEqual(second[1], second[0] / first[0], delta=0.002)
+
+    def test_a_missing_build_is_named(self) -> None:
+        done = self.turns("this", "no/lockerd")
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("'no/lockerd' is no program", done.stderr)
 
 
 if __name__ == "__main__":
