@@ -39,26 +39,36 @@ static inline unsigned decimal_digits(uint64_t v)
 	return least + (v >= power[least]);
 }
 
+/* The eight digits of @v < 10^8 as text. Each step halves all parts of the word at once. */
+static inline uint64_t decimal_eight(uint32_t v)
+{
+	uint64_t fours = v / 10000 | (uint64_t)(v % 10000) << 32;
+	uint64_t hundreds = fours * 10486 >> 20 & UINT64_C(0x0000007f0000007f);
+	uint64_t twos = hundreds | (fours - 100 * hundreds) << 16;
+	uint64_t tens = twos * 103 >> 10 & UINT64_C(0x000f000f000f000f);
+	return tens | (twos - 10 * tens) << 8 | UINT64_C(0x3030303030303030);
+}
+
 /* Write @v at @p; returns the end. */
 static inline uint8_t *decimal_write(uint8_t *p, uint64_t v)
 {
-	static const char two_digits[] = "00010203040506070809"
-					 "10111213141516171819"
-					 "20212223242526272829"
-					 "30313233343536373839"
-					 "40414243444546474849"
-					 "50515253545556575859"
-					 "60616263646566676869"
-					 "70717273747576777879"
-					 "80818283848586878889"
-					 "90919293949596979899";
-	uint8_t *end = p + decimal_digits(v), *at = end;
-	/* Two at a time: a division has to wait for the one before. */
-	for (; v >= 100; v /= 100)
-		memcpy(at -= 2, two_digits + 2 * (v % 100), 2);
-	if (v >= 10)
-		memcpy(at - 2, two_digits + 2 * v, 2);
-	else
-		at[-1] = (uint8_t)('0' + v);
+	enum { EIGHT_DIGITS = 100000000 };
+	if (v < 10) {
+		*p = (uint8_t)('0' + v);
+		return p + 1;
+	}
+	unsigned left = decimal_digits(v);
+	uint8_t *end = p + left;
+	for (; left > 8; left -= 8, v /= EIGHT_DIGITS)
+		put_u64(p + left - 8, decimal_eight((uint32_t)(v % EIGHT_DIGITS)));
+	uint64_t text = decimal_eight((uint32_t)v);
+	uint64_t first = text >> 8 * (8 - left);
+	if (left >= 4) { /* two words that may overlap */
+		put_u32(p, (uint32_t)first);
+		put_u32(p + left - 4, (uint32_t)(text >> 32));
+		return end;
+	}
+	for (unsigned i = 0; i < left; i++)
+		p[i] = (uint8_t)(first >> 8 * i);
 	return end;
 }

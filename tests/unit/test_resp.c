@@ -691,6 +691,20 @@ static void test_resp_replies_come_back_as_written(void **state)
 	buf_fini(&b);
 }
 
+/* Danger: a client is told another token than it has. */
+static void test_resp_decimal_writes_all_digits_in_all_places(void **state)
+{
+	(void)state;
+	for (uint64_t four = 0; four < 10000; four++) {
+		uint64_t token = (four * 10000 + 9999 - four) * 100000001;
+		uint8_t text[20];
+		int64_t read = -1;
+		assert_true(
+			decimal_parse(text, (size_t)(decimal_write(text, token) - text), &read));
+		assert_int_equal(read, token);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -720,6 +734,7 @@ int main(void)
 		cmocka_unit_test(test_resp_reply_refuses_what_is_malformed),
 		cmocka_unit_test(test_resp_reply_lines_are_bounded),
 		cmocka_unit_test(test_resp_replies_come_back_as_written),
+		cmocka_unit_test(test_resp_decimal_writes_all_digits_in_all_places),
 	};
 	return cmocka_run_group_tests_name("resp", tests, NULL, NULL);
 }
