@@ -21,11 +21,6 @@ static inline struct bytes bytes_str(const char *s)
 	return bytes_of(s, strlen(s));
 }
 
-static inline bool bytes_eq(struct bytes a, struct bytes b)
-{
-	return a.len == b.len && (a.len == 0 || memcmp(a.p, b.p, a.len) == 0);
-}
-
 static inline void put_u16(uint8_t *p, uint16_t v)
 {
 	memcpy(p, &v, sizeof v);
@@ -73,6 +68,29 @@ static inline bool bytes_eq_usual(struct bytes a, struct bytes b)
 		return false;
 	return n <= 16 || (get_u64(a.p + 8) == get_u64(b.p + 8) &&
 				  get_u64(a.p + n - 16) == get_u64(b.p + n - 16));
+}
+
+/* memcmp() reads whole vectors, and may wait for a cache line that has none of the bytes. */
+static inline bool bytes_eq(struct bytes a, struct bytes b)
+{
+	return a.len == b.len &&
+	       (a.len == 0 || bytes_eq_usual(a, b) || memcmp(a.p, b.p, a.len) == 0);
+}
+
+/* Copy @from to @to, and return the end of the copy. Usual lengths need no call. */
+static inline uint8_t *bytes_put(uint8_t *to, struct bytes from)
+{
+	size_t n = from.len;
+	if (n - 8 <= 8) {
+		put_u64(to, get_u64(from.p));
+		put_u64(to + n - 8, get_u64(from.p + n - 8));
+	} else if (n - 16 <= 16) {
+		memcpy(to, from.p, 16);
+		memcpy(to + n - 16, from.p + n - 16, 16);
+	} else if (n != 0) {
+		memcpy(to, from.p, n);
+	}
+	return to + n;
 }
 
 /* The wire and the state file are little-endian; so is every machine this builds for. */

@@ -162,13 +162,13 @@ static unsigned msg_has(const struct msg *m)
 
 static size_t fields_bytes(unsigned has)
 {
-	static const uint8_t often[] = {0, 16, 4, 20}; /* HAS_UID, HAS_LEASE */
-	size_t bytes = often[has & (HAS_UID | HAS_LEASE)];
-	if ((has & HAS_SELDOM) == 0)
-		return bytes;
-	size_t words = 2 * (has >> 2 & 1) + 3 * (has >> 3 & 1) + (has >> 4 & 1) + (has >> 5 & 1) +
-		       (has >> 6 & 1) + (has >> 7 & 1) + (has >> 8 & 1);
-	return bytes + 8 * words;
+	/* By HAS_UID, HAS_LEASE, HAS_PREV and HAS_B. */
+	static const uint8_t first[] = {
+		0, 16, 4, 20, 16, 32, 20, 36, 24, 40, 28, 44, 40, 56, 44, 60};
+	size_t bytes = first[has % HAS_N];
+	for (unsigned words = has & HAS_WORDS; words != 0; words &= words - 1)
+		bytes += sizeof(uint64_t);
+	return bytes;
 }
 
 /* A reply makes sense to messages of these types. */
@@ -300,37 +300,51 @@ static const uint8_t *get_fields(const uint8_t *p, struct msg *m, unsigned has)
 	return p;
 }
 
-static uint8_t *put_view(uint8_t *p, struct bytes v)
+/* The parts of the head that every message fills. */
+static void put_head(uint8_t *p, const struct msg *m, size_t len)
 {
-	if (v.len != 0)
-		memcpy(p, v.p, v.len);
-	return p + v.len;
-}
-
-int msg_encode(struct buf *b, const struct msg *m)
-{
-	unsigned has = msg_has(m);
-	CHECK(msg_valid(m, has));
-	size_t len = MSG_HEAD_BYTES + fields_bytes(has) + m->key.len + m->value.len + m->name.len;
-	uint8_t *p = buf_reserve(b, len);
-	if (p == NULL)
-		return -ENOBUFS;
 	put_u16(p, (uint16_t)len);
 	p[2] = m->type;
 	p[3] = m->verdict;
 	p[4] = m->flags;
 	p[5] = m->req_type;
 	put_u16(p + 6, m->slot);
+	put_u64(p + 16, m->req);
+}
+
+/* A vote in favour is a head, and nothing in its second third. */
+static int encode_bare_reply(struct buf *b, const struct msg *m)
+{
+	CHECK(m->slot < SLOTS_MAX && reply_valid(m));
+	uint8_t *p = buf_reserve(b, MSG_HEAD_BYTES);
+	if (p == NULL)
+		return -ENOBUFS;
+	b->len += MSG_HEAD_BYTES;
+	put_head(p, m, MSG_HEAD_BYTES);
+	put_u64(p + 8, 0);
+	return 0;
+}
+
+int msg_encode(struct buf *b, const struct msg *m)
+{
+	unsigned has = msg_has(m);
+	if (m->type == MSG_REPLY && (has | m->node | m->key.len | m->value.len | m->name.len) == 0)
+		return encode_bare_reply(b, m);
+	CHECK(msg_valid(m, has));
+	size_t len = MSG_HEAD_BYTES + fields_bytes(has) + m->key.len + m->value.len + m->name.len;
+	uint8_t *p = buf_reserve(b, len);
+	if (p == NULL)
+		return -ENOBUFS;
+	put_head(p, m, len);
 	put_u16(p + 8, (uint16_t)has);
 	put_u16(p + 10, (uint16_t)m->key.len);
 	p[12] = m->node;
 	p[13] = (uint8_t)m->name.len;
 	put_u16(p + 14, (uint16_t)m->value.len);
-	put_u64(p + 16, m->req);
 	p = put_fields(p + MSG_HEAD_BYTES, m, has);
-	p = put_view(p, m->key);
-	p = put_view(p, m->value);
-	(void)put_view(p, m->name);
+	p = bytes_put(p, m->key);
+	p = bytes_put(p, m->value);
+	(void)bytes_put(p, m->name);
 	b->len += len;
 	return 0;
 }
@@ -349,7 +363,7 @@ int msg_decode(const uint8_t *p, size_t len, struct msg *ret, size_t *ret_used)
 	m->req_type = p[5];
 	m->slot = get_u16(p + 6);
 	m->req = get_u64(p + 16);
-	/* A vote in favour is a head, and nothing in its second third. */
+	/* As encode_bare_reply() writes it. */
 	if (msg_bytes == MSG_HEAD_BYTES && get_u64(p + 8) == 0 && m->type == MSG_REPLY) {
 		if (m->slot >= SLOTS_MAX || !reply_valid(m))
 			return -EBADMSG;

@@ -630,6 +630,25 @@ static void test_frame_msg_peek_refuses_wrong_heads(void **state)
 	assert_int_equal(msg_peek(bytes, sizeof bytes, &slot, &len), -EBADMSG);
 }
 
+/* Danger: a reply with one field leaves as a bare vote. */
+static void test_frame_reply_survives_with_any_choice_of_fields(void **state)
+{
+	(void)state;
+	for (unsigned has = 0; has < 1U << 13; has++) {
+		struct msg m = {.type = MSG_REPLY, .verdict = VERDICT_ACK, .req_type = MSG_RELEASE};
+		uint64_t *numbers[] = {&m.uid.n, &m.prev.n, &m.b.n, &m.n, &m.op_id, &m.remaining_ns,
+			&m.held_ns, &m.cursor};
+		for (unsigned i = 0; i < 8; i++)
+			*numbers[i] = has & 1U << i;
+		m.lease_ms = has >> 8 & 1;
+		m.node = has >> 9 & 1;
+		m.key = bytes_of("k", has >> 10 & 1);
+		m.value = bytes_of("v", has >> 11 & 1);
+		m.name = bytes_of("n", has >> 12 & 1);
+		assert_survives(&m);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -652,6 +671,7 @@ int main(void)
 		cmocka_unit_test(test_frame_msg_decode_refuses_missing_fields),
 		cmocka_unit_test(test_frame_msg_encode_checks_what_it_sends),
 		cmocka_unit_test(test_frame_msg_peek_refuses_wrong_heads),
+		cmocka_unit_test(test_frame_reply_survives_with_any_choice_of_fields),
 	};
 	return cmocka_run_group_tests_name("frame", tests, NULL, NULL);
 }

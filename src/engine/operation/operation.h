@@ -8,9 +8,7 @@
 /* Append to a block that was made for it. */
 static inline void copy_in(uint8_t **to, struct bytes from)
 {
-	if (from.len > 0)
-		memcpy(*to, from.p, from.len);
-	*to += from.len;
+	*to = bytes_put(*to, from);
 }
 
 /* ---- from one state to the next: coordinator/steps.c has the table ---- */
@@ -47,6 +45,8 @@ static inline void attempt_ends(struct engine *e, const struct op *op)
 struct op *op_new(struct engine *e, const struct op_request *r); /* NULL: full */
 /* Copy the texts that are still in its event: the operation has to wait. */
 void op_keep(struct op *op);
+/* Ask for the cache lines of the answers to the operation at @index. */
+void op_prefetch_answers(const struct engine *e, uint32_t index);
 void op_free(struct engine *e, struct op *op);
 /* The waiting operation of this tag, or NULL. */
 struct op *op_waiting(const struct engine *e, uint64_t tag);

@@ -154,9 +154,7 @@ uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 		.flags = (uint16_t)(LEASE_UNCONFIRMED | hidden_flag(m->key)),
 		.node = m->node,
 	};
-	memcpy(l->data, m->key.p, m->key.len);
-	if (m->value.len > 0)
-		memcpy(l->data + m->key.len, m->value.p, m->value.len);
+	(void)bytes_put(bytes_put(l->data, m->key), m->value);
 	if (m->req == 0)
 		l->flags |= LEASE_PASSED | LEASE_ASKED;
 	count_lease(e, l, 1);
