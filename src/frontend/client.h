@@ -234,6 +234,8 @@ struct clients {
 	struct buf answer;      /* a text for gather */
 	uint8_t lookup[COMMAND_HASH_SIZE]; /* index + 1 into commands[] */
 	uint8_t name_bytes[COMMANDS_MAX];  /* of their names */
+	const struct command *found;       /* for the last request, ... */
+	uint64_t found_name;               /* ... by this name: commands.c */
 	struct ahead ahead[AHEAD_MAX];
 };
 

@@ -138,6 +138,28 @@ const struct command *command_find(const struct clients *c, struct bytes name)
 	return NULL;
 }
 
+/* A name of three to seven bytes, as all hot commands have, and its length in one word; else 0. */
+static uint64_t name_as_word(struct bytes name)
+{
+	uint64_t n = name.len;
+	if (n == 3)
+		return n << 56 | (uint64_t)name.p[2] << 16 | get_u16(name.p);
+	if (n < 3 || n > 7)
+		return 0;
+	return n << 56 | (uint64_t)get_u32(name.p + n - 4) << 8 * (n - 4) | get_u32(name.p);
+}
+
+/* Most requests have the command of the one before. */
+static const struct command *find_again(struct clients *c, struct bytes name)
+{
+	uint64_t word = name_as_word(name);
+	if (word == 0 || word != c->found_name) {
+		c->found_name = word;
+		c->found = command_find(c, name);
+	}
+	return c->found;
+}
+
 /* ---- arguments ---- */
 
 bool arg_folds_to(const uint8_t *p, const char *word, size_t len)
@@ -333,7 +355,7 @@ enum run command_run(struct request *rq)
 	struct client_conn *conn = rq->conn;
 	struct buf *running = &rq->c->running;
 	size_t bound = ERROR_MAX_BYTES + rq->bytes;
-	rq->command = command_find(rq->c, rq->argv[0]);
+	rq->command = find_again(rq->c, rq->argv[0]);
 	bool big = rq->command != NULL && (rq->command->flags & CMD_BIG) != 0;
 	bool direct = pending_empty(conn) && !big;
 	rq->out = direct ? &conn->link->out : running;

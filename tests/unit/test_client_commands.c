@@ -608,6 +608,26 @@ static void test_client_commands_a_look_tells_of_a_start(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
+/* Danger: a mistyped command runs as the one before it. */
+static void test_client_name_is_not_taken_for_the_one_before(void **state)
+{
+	(void)state;
+	static const char *const names[] = {
+		"SET", "LOCK", "BREAK", "EXTEND", "RELEASE", "SETNODES"};
+	struct wire *x = dial(0);
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		for (size_t at = 0; at <= strlen(names[i]); at++) {
+			char other[16] = "";
+			memcpy(other, names[i], strlen(names[i]) + 1);
+			other[at] = '_';
+			say(x, names[i]);
+			expect_start(x, "-ERR wrong number");
+			say(x, other);
+			expect_start(x, "-ERR unknown command");
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -628,6 +648,7 @@ int main(void)
 		TEST(test_client_commands_a_forgotten_multi_ends_under_load),
 		TEST(test_client_commands_a_second_multi_has_its_own_time),
 		TEST(test_client_commands_a_multi_held_back_does_not_end),
+		TEST(test_client_name_is_not_taken_for_the_one_before),
 	};
 	return cmocka_run_group_tests_name("client_commands", tests, NULL, NULL);
 }
