@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/prefetch.h"
 
 /* Operations in flight. A key belongs to one thread of the node; its engine may run here or there.
  *
@@ -80,6 +81,8 @@ static inline struct call *next_call(struct clients *c)
 			return NULL;
 		c->next_call = c->free_call;
 		c->free_call = call_at(c, c->next_call)->next_free;
+		if (c->free_call != CALL_NONE)
+			prefetch_to_write(call_at(c, c->free_call), sizeof(struct call));
 	}
 	return call_at(c, c->next_call);
 }

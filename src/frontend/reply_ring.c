@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 /* Replies in the order of requests: a ring of slots per connection. The reply of the head slot goes
  * straight to the output, others are kept in their slot until it is their turn.
@@ -12,7 +13,8 @@
 enum {
 	RING_FIRST = 8,
 	BUSY_PER_SLOT = 4,
-	RING_KEEP = 256, /* larger ones are given back when empty */
+	RING_KEEP = 256,        /* larger ones are given back when empty */
+	RING_PREFETCH_MAX = 32, /* up to here a pipeline touches most lines of busy[] */
 };
 
 struct busy {
@@ -57,6 +59,22 @@ static bool pending_grow(struct client_conn *conn)
 	return true;
 }
 
+/* Between two turns of a connection the others push its ring out of the caches. A second unfinished
+ * command tells that this is a pipeline. */
+static void prefetch_for_requests(const struct client_conn *conn)
+{
+	prefetch_to_write(&pending_at(conn, conn->tail + 1)->done, 1);
+	if (conn->unfinished == 2 && conn->slots_cap <= RING_PREFETCH_MAX)
+		prefetch_to_write(conn->busy, sizeof *conn->busy * BUSY_PER_SLOT * conn->slots_cap);
+}
+
+/* Results mostly come in the order of their requests. */
+static void prefetch_for_results(const struct client_conn *conn, uint32_t finished)
+{
+	prefetch_to_write(&pending_at(conn, finished + 3)->done, 1);
+	prefetch_to_write(busy_at(conn, pending_at(conn, finished + 1)->key_hash), 1);
+}
+
 bool pending_push(struct client_conn *conn, uint32_t *ret_slot)
 {
 	CHECK(!pending_full(conn));
@@ -68,7 +86,8 @@ bool pending_push(struct client_conn *conn, uint32_t *ret_slot)
 	slot->parts_left = slot->sum = 0;
 	slot->failed = 0;
 	slot->done = slot->has_key = slot->barrier = false;
-	conn->unfinished++;
+	if (++conn->unfinished > 1)
+		prefetch_for_requests(conn);
 	return true;
 }
 
@@ -222,6 +241,8 @@ void reply_close(struct shard *s, struct client_conn *conn, uint32_t n, struct b
 {
 	struct slot *slot = pending_at(conn, n);
 	finish(conn, slot);
+	if (conn->unfinished > 0)
+		prefetch_for_results(conn, n);
 	if (b == NULL || conn->closing)
 		return;
 	CHECK(b->len > 0);
