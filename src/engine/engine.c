@@ -200,6 +200,8 @@ static void on_op(struct engine *e, const struct op_request *r)
 		update_start(e, op);
 		break;
 	case OP_EXTEND:
+		if (e->ops.free != 0) /* the next request may be a renewal, too */
+			op_prefetch_answers(e, e->ops.free - 1);
 		extend_start(e, op);
 		break;
 	case OP_RELEASE:
@@ -497,8 +499,11 @@ void engine_prefetch_round(const struct engine *e, const struct msg *reply)
 {
 	HAS_EFFECT();
 	uint32_t index = (uint32_t)reply->req;
-	if (index != 0 && index <= e->ops.touched)
-		__builtin_prefetch(op_at(e, index - 1));
+	if (index == 0 || index > e->ops.touched)
+		return;
+	__builtin_prefetch(op_at(e, index - 1));
+	if (reply->req_type == MSG_EXTEND)
+		op_prefetch_answers(e, index - 1);
 }
 
 void engine_grows_at(const struct engine *e, uint8_t *ret[ENGINE_GROWS])

@@ -1,6 +1,7 @@
 /* Operations in flight: their pool, their timers and their answers. */
 #include <string.h>
 
+#include "base/prefetch.h"
 #include "engine/operation/operation.h"
 
 static size_t text_bytes(const struct op *op)
@@ -38,6 +39,12 @@ static void prefetch_next(const struct engine *e)
 	const char *next = (const char *)op_at(e, e->ops.free - 1);
 	for (size_t i = 0; i < offsetof(struct op, text); i += 64)
 		__builtin_prefetch(next + i, 1);
+}
+
+void op_prefetch_answers(const struct engine *e, uint32_t index)
+{
+	prefetch_to_write(e->ops.answers + (size_t)index * MASTERS_MAX,
+		e->cfg.n_masters * sizeof(struct answer));
 }
 
 static uint32_t take_index(struct engine *e)
