@@ -484,15 +484,24 @@ void engine_prefetch_index(const struct engine *e, uint64_t hash)
 	lease_prefetch_index(e, hash);
 }
 
-void engine_prefetch_lease(const struct engine *e, uint64_t hash)
+void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n)
 {
 	HAS_EFFECT();
-	const struct map_slot *s = map_find(&e->table.leases, hash);
-	if (s == NULL)
+	CHECK(n <= ENGINE_PREFETCH_MAX);
+	const struct map_slot *slots[ENGINE_PREFETCH_MAX];
+	unsigned found = 0;
+	for (unsigned i = 0; i < n; i++) {
+		slots[found] = map_prefetch_slot(&e->table.leases, hashes[i]);
+		found += slots[found] != NULL;
+	}
+	/* So few tags may match by chance, and are not worth a wait for their slots. */
+	if (found <= n / 4)
 		return;
-	const char *l = arena_at(&e->table.arena, (uint32_t)s->value);
-	__builtin_prefetch(l);
-	__builtin_prefetch(l + 64);
+	for (unsigned i = 0; i < found; i++) {
+		const struct lease *l = lease_at(e, (uint32_t)slots[i]->value);
+		__builtin_prefetch(l);
+		__builtin_prefetch(l->data);
+	}
 }
 
 void engine_prefetch_round(const struct engine *e, const struct msg *reply)

@@ -42,7 +42,10 @@ uint64_t engine_wait_ns(const struct engine *e, const struct engine_time *now);
 /* Warm the cache lines an operation on @hash will touch; two stages, a batch apart. */
 void engine_prefetch_index(const struct engine *e, uint64_t hash);
 
-void engine_prefetch_lease(const struct engine *e, uint64_t hash);
+/* The second stage, for so many keys at most. */
+enum { ENGINE_PREFETCH_MAX = 16 };
+
+void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n);
 
 /* The same of the operation whose round @reply answers. */
 void engine_prefetch_round(const struct engine *e, const struct msg *reply);

@@ -77,18 +77,21 @@ UNWATCHED static const struct lease *find(const struct engine *e, uint64_t hash,
 	uint32_t segment = half(&m->dir[map_dir_index(&shape, hash)]);
 	if (segment >= m->max_segments)
 		return NULL;
-	const struct map_slot *slots = m->segments + (size_t)segment * MAP_SEGMENT_SLOTS;
-	unsigned at = map_home(hash);
-	for (unsigned n = 0; n < MAP_SEGMENT_SLOTS; n++) {
-		const struct map_slot *s = &slots[(at + n) % MAP_SEGMENT_SLOTS];
-		uint64_t stored = word(&s->hash);
-		if (stored == 0)
-			return NULL;
-		const struct lease *l = stored == map_stored_hash(hash)
-						? entry(&e->table.arena, word(&s->value), key)
-						: NULL;
-		if (l != NULL)
-			return l;
+	size_t group = map_home_in(segment, hash);
+	for (unsigned n = 0; n < MAP_SEGMENT_GROUPS; n++, group = map_next_group(group)) {
+		struct map_group tags = {.passed = 0};
+		copy((uint8_t *)&tags, (const uint8_t *)&m->groups[group], sizeof tags);
+		for (unsigned mask = map_group_match(&tags, map_tag(hash)); mask != 0;
+			mask &= mask - 1) {
+			const struct map_slot *s = map_first_slot(m, group, mask);
+			if (word(&s->hash) != map_stored_hash(hash))
+				continue;
+			const struct lease *l = entry(&e->table.arena, word(&s->value), key);
+			if (l != NULL)
+				return l;
+		}
+		if (tags.passed == 0)
+			break;
 	}
 	return NULL;
 }

@@ -343,8 +343,8 @@ static unsigned look_ahead(struct shard *s, uint8_t *p, size_t len)
 		if (shard_of_hash(s, hash[keys]) == s->cfg.index)
 			engine_prefetch_index(s->engine, hash[keys++]);
 	}
-	for (unsigned i = 0; i < keys; i++)
-		engine_prefetch_lease(s->engine, hash[i]);
+	if (keys > 0)
+		engine_prefetch_leases(s->engine, hash, keys);
 	return n;
 }
 

@@ -42,16 +42,16 @@
 enum {
 	TURN_COMMANDS_MAX = 64, /* of one connection before others have their turn */
 	TURN_BYTES_MAX = 16 * 1024,
-	AHEAD_MAX = 16,             /* requests parsed before the first of them runs */
-	FAIR_UNFINISHED = 64,       /* of one connection, while half of all calls are in use */
-	SLOT_ROOM_BYTES = 112,      /* the answer to LOCK fits */
-	CORK_MAX_US = 200,          /* answers wait no longer for those of other threads */
-	PENDING_MAX = 16384,        /* replies of one connection not yet in its output */
-	WAITS_MAX = 1024,           /* of one connection: LOCK WAIT, WAITFOR, WAITRELEASE */
-	LINES_MAX = 16384,          /* of one connection: LOCK WAIT ASYNC */
-	WAITS_SPARE = 16,           /* a 16th of all calls is not for those that wait */
-	OBSERVERS_MAX = 1024,       /* of one connection: keys */
-	PARTIAL_MAX_MS = 10 * 1000, /* a request must be whole by then */
+	AHEAD_MAX = ENGINE_PREFETCH_MAX, /* requests parsed before the first of them runs */
+	FAIR_UNFINISHED = 64,            /* of one connection, while half of all calls are in use */
+	SLOT_ROOM_BYTES = 112,           /* the answer to LOCK fits */
+	CORK_MAX_US = 200,               /* answers wait no longer for those of other threads */
+	PENDING_MAX = 16384,             /* replies of one connection not yet in its output */
+	WAITS_MAX = 1024,                /* of one connection: LOCK WAIT, WAITFOR, WAITRELEASE */
+	LINES_MAX = 16384,               /* of one connection: LOCK WAIT ASYNC */
+	WAITS_SPARE = 16,                /* a 16th of all calls is not for those that wait */
+	OBSERVERS_MAX = 1024,            /* of one connection: keys */
+	PARTIAL_MAX_MS = 10 * 1000,      /* a request must be whole by then */
 	CALLS_CHUNK = 256,
 	CALL_INDEX_BITS = 24,
 	PATTERN_MAX_BYTES = 256,

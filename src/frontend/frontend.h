@@ -18,7 +18,7 @@ void client_close(struct shard *s, struct link *link);
  */
 void client_result(struct shard *s, const struct result *r);
 /* Ask for the cache lines that the operations among the next records of the mailbox will touch. */
-enum { MAILS_AHEAD_MAX = 16 };
+enum { MAILS_AHEAD_MAX = ENGINE_PREFETCH_MAX };
 void op_mail_ahead(struct shard *s, unsigned records);
 void client_mail(struct shard *s, unsigned from, uint16_t type, const void *body, size_t bytes);
 /* The control thread is through with a SETNODES. */

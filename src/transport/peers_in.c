@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 
-enum { MSGS_AHEAD = 16 }; /* read before the first of them is handled */
+enum { MSGS_AHEAD = ENGINE_PREFETCH_MAX }; /* read before the first of them is handled */
 
 /* kappa = (1 + rho) / (1 - rho), protocol.md 2.1 */
 static uint64_t over_kappa_down(uint64_t ns, uint32_t drift_ppm)
@@ -38,7 +38,8 @@ struct inbound {
 static unsigned look_ahead(const struct shard *s, const uint8_t *p, const uint8_t *end,
 	uint32_t left, struct inbound *ret, const char **ret_wrong)
 {
-	unsigned n = 0;
+	uint64_t hashes[MSGS_AHEAD];
+	unsigned n = 0, keys = 0;
 	for (; n < MSGS_AHEAD && n < left; n++) {
 		struct msg_in *in = &ret->own[n];
 		uint16_t slot = 0;
@@ -64,12 +65,16 @@ static unsigned look_ahead(const struct shard *s, const uint8_t *p, const uint8_
 		p += len;
 		if (ret->owner[n] != s->cfg.index)
 			continue;
-		in->hash = in->msg.type == MSG_REPLY ? 0 : hash_bytes(in->msg.key);
-		if (in->msg.type == MSG_REPLY)
+		if (in->msg.type == MSG_REPLY) {
+			in->hash = 0;
 			engine_prefetch_round(s->engine, &in->msg);
-		else
+		} else {
+			hashes[keys++] = in->hash = hash_bytes(in->msg.key);
 			engine_prefetch_index(s->engine, in->hash);
+		}
 	}
+	if (keys > 1)
+		engine_prefetch_leases(s->engine, hashes, keys);
 	return n;
 }
 

@@ -44,7 +44,7 @@ void engine_prefetch_index(const struct engine *e, uint64_t hash)
 	w.prefetched++;
 }
 
-void engine_prefetch_lease(const struct engine *e, uint64_t hash)
+void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n)
 {
 	assert_true(w.prefetched > 0);
 }

@@ -91,6 +91,13 @@ void engine_prefetch_index(const struct engine *e, uint64_t hash)
 	(void)hash;
 }
 
+void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n)
+{
+	(void)e;
+	(void)hashes;
+	(void)n;
+}
+
 void engine_prefetch_round(const struct engine *e, const struct msg *reply)
 {
 	(void)e;

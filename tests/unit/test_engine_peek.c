@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "cluster_fixture.h"
+#include "engine/memory/map.h"
 
 enum { KEYS = 2000, STEPS = 60000, PART_BYTES = 24, LONG_BYTES = 160 * PART_BYTES, READERS = 2 };
 
@@ -196,6 +197,24 @@ static void test_engine_peek_while_another_thread_steps(void **state)
 	fixture_free(f);
 }
 
+/* Danger: a held key looks free. */
+static void test_engine_peek_follows_a_key_out_of_its_full_group(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(1, NULL);
+	for (unsigned i = 0, held = 0; held < 3 * MAP_GROUP_SLOTS; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "k%u", i);
+		if (map_home_in(0, hash_bytes(bytes_str(key))) != MAP_SEGMENT_GROUPS - 1)
+			continue;
+		assert_int_equal(peek(f, 1, key), PEEK_FREE);
+		fixture_lock_ok(f, 1, key, "v", 10000);
+		assert_int_equal(peek(f, 1, key), PEEK_HELD);
+		held++;
+	}
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -204,6 +223,7 @@ int main(void)
 		cmocka_unit_test(test_engine_peek_without_a_copy),
 		cmocka_unit_test(test_engine_peek_while_the_masters_change),
 		cmocka_unit_test(test_engine_peek_while_another_thread_steps),
+		cmocka_unit_test(test_engine_peek_follows_a_key_out_of_its_full_group),
 	};
 	return cmocka_run_group_tests_name("engine_peek", tests, NULL, NULL);
 }

@@ -99,14 +99,14 @@ static void test_map_one_hash_fills_one_segment_only(void **state)
 	(void)state;
 	struct map m;
 	void *mem = map_new(&m, 10000);
-	for (unsigned i = 0; i < MAP_SEGMENT_SLOTS - 1; i++)
+	for (unsigned i = 0; i < MAP_SEGMENT_ENTRIES; i++)
 		assert_int_equal(map_insert(&m, 77, i), 0);
 	struct map before = m;
 	assert_int_equal(map_insert(&m, 77, 1), -ENOSPC);
 	assert_memory_equal(&before, &m, sizeof m);
 	assert_int_equal(m.n_segments, 1);
 	map_validate(&m);
-	assert_null(map_find(&m, 78)); /* ends, though all but one slot are full */
+	assert_null(map_find(&m, 78)); /* ends, though all slots are full */
 	assert_int_equal(map_insert(&m, 77 | UINT64_C(1) << 63, 5), 0);
 	assert_int_equal(value_of(&m, 77 | UINT64_C(1) << 63), 5);
 	assert_int_equal(map_insert(&m, 77, 1), -ENOSPC);
@@ -234,12 +234,22 @@ static struct map_slot *find_pair(const struct map *m, struct pair p)
 	return slot;
 }
 
+/* Values are steps here. Of two tickets with one number, a queue wakes the one that it finds first.
+ */
+static void assert_before_younger(const struct map *m, struct pair p)
+{
+	const struct map_slot *slot = find_pair(m, p);
+	assert_non_null(slot);
+	slot = map_next(m, p.hash, slot);
+	assert_true(slot == NULL || slot->value > p.value);
+}
+
 static uint64_t crowded_hash(struct prng *r)
 {
 	/* Few homes and few prefixes: long probes, duplicates, wrapped clusters. */
 	static const uint8_t homes[] = {0, 1, 100, 254, 255};
 	uint64_t hash = (uint64_t)homes[prng_below(r, sizeof homes)] << 24;
-	return hash | prng_below(r, 256) << 56 | prng_below(r, 4);
+	return hash | prng_below(r, 256) << 56 | prng_below(r, 4) << 8 | (1 + prng_below(r, 2));
 }
 
 static void run_model(uint64_t seed, bool crowded, unsigned steps)
@@ -260,7 +270,10 @@ static void run_model(uint64_t seed, bool crowded, unsigned steps)
 			unsigned victim = (unsigned)prng_below(&r, model.n);
 			struct map_slot *slot = find_pair(&m, model.v[victim]);
 			assert_non_null(slot);
-			map_erase(&m, model.v[victim].hash, slot);
+			if (step % 2 == 0)
+				map_erase(&m, model.v[victim].hash, slot);
+			else
+				map_remove(&m, model.v[victim].hash, model.v[victim].value);
 			assert_null(find_pair(&m, model.v[victim]));
 			model.v[victim] = model.v[--model.n];
 		}
@@ -269,7 +282,7 @@ static void run_model(uint64_t seed, bool crowded, unsigned steps)
 			continue;
 		map_validate(&m);
 		for (unsigned i = 0; i < model.n; i++)
-			assert_non_null(find_pair(&m, model.v[i]));
+			assert_before_younger(&m, model.v[i]);
 		uint64_t hash = crowded ? crowded_hash(&r) : prng_next(&r);
 		unsigned n = 0;
 		struct map_slot *slot = map_find(&m, hash);
@@ -413,17 +426,80 @@ static void test_map_validate_sees_damage(void **state)
 	uint64_t hash = m.segments[0].hash;
 	m.segments[0].hash = ~hash;
 	expect_assert_failure(map_validate(&m));
-	m.segments[0].hash = 0; /* others were probed past it */
-	m.seg_count[0]--;
-	m.count--;
-	expect_assert_failure(map_validate(&m));
 	m.segments[0].hash = hash;
-	m.seg_count[0]++;
-	m.count++;
+	m.groups[0].tags[0] ^= 2;
+	expect_assert_failure(map_validate(&m));
+	m.groups[0].tags[0] ^= 2;
+	m.groups[0].passed--;
+	expect_assert_failure(map_validate(&m));
+	m.groups[0].passed++;
 	map_validate(&m);
 	m.dir[0] = m.dir[((size_t)1 << m.depth) - 1];
 	expect_assert_failure(map_validate(&m));
 	free(mem);
+}
+
+static uint64_t hash_of(uint64_t group, uint64_t tag)
+{
+	return group << 28 | tag << 8;
+}
+
+/* Danger: the entry with its tag in the home group goes, and a held key looks free. */
+static void test_map_remove_spares_another_entry_of_its_tag(void **state)
+{
+	(void)state;
+	struct map m;
+	void *mem = map_new(&m, 100);
+	for (unsigned tag = 1; tag <= MAP_GROUP_TAGS; tag++)
+		assert_int_equal(map_insert(&m, hash_of(3, tag), tag), 0);
+	assert_int_equal(map_insert(&m, hash_of(3, 7) + 1, 100), 0);
+	map_remove(&m, hash_of(3, 7) + 1, 100);
+	assert_int_equal(value_of(&m, hash_of(3, 7)), 7);
+	assert_null(map_find(&m, hash_of(3, 7) + 1));
+	map_validate(&m);
+	expect_assert_failure(map_remove(&m, hash_of(3, 7) + 1, 100));
+	free(mem);
+}
+
+/* Danger: no group says that the search is over, and the thread hangs. */
+static void test_map_search_ends_when_all_groups_were_passed(void **state)
+{
+	(void)state;
+	struct map m;
+	void *mem = map_new(&m, 100);
+	for (unsigned g = 0; g < MAP_SEGMENT_GROUPS; g++) {
+		unsigned fillers = 0;
+		for (; map_taken_slots(&m, g) != MAP_GROUP_ALL; fillers++)
+			assert_int_equal(map_insert(&m, hash_of(g, 1), fillers), 0);
+		assert_int_equal(map_insert(&m, hash_of(g, 2 + g), g), 0);
+		while (fillers > 0)
+			map_remove(&m, hash_of(g, 1), --fillers);
+		assert_int_equal(m.groups[g].passed, 1);
+	}
+	assert_null(map_find(&m, hash_of(5, 99)));
+	assert_null(map_next(&m, hash_of(5, 7), map_find(&m, hash_of(5, 7))));
+	map_remove(&m, hash_of(5, 7), 5);
+	map_validate(&m);
+	free(mem);
+}
+
+static void test_map_tags_match_alike_on_all_processors(void **state)
+{
+	(void)state;
+	static const uint8_t edges[] = {0, 1, 2, 0x7f, 0x80, 0x81, 0xfe, 0xff};
+	struct prng r;
+	prng_seed(&r, 14);
+	for (unsigned round = 0; round < 10000; round++) {
+		uint8_t tag = edges[round % sizeof edges];
+		struct map_group g = {.passed = edges[prng_below(&r, sizeof edges)]};
+		unsigned expected = 0;
+		for (unsigned i = 0; i < MAP_GROUP_TAGS; i++) {
+			g.tags[i] = edges[prng_below(&r, sizeof edges)];
+			expected |= (unsigned)(g.tags[i] == tag) << i;
+		}
+		assert_int_equal(map_group_match(&g, tag), expected);
+		assert_int_equal(map_group_match_words(&g, tag), expected);
+	}
 }
 
 int main(void)
@@ -442,6 +518,9 @@ int main(void)
 		cmocka_unit_test(test_map_scan_misses_nothing_while_splitting),
 		cmocka_unit_test(test_map_scan_takes_any_cursor),
 		cmocka_unit_test(test_map_validate_sees_damage),
+		cmocka_unit_test(test_map_remove_spares_another_entry_of_its_tag),
+		cmocka_unit_test(test_map_search_ends_when_all_groups_were_passed),
+		cmocka_unit_test(test_map_tags_match_alike_on_all_processors),
 	};
 	return cmocka_run_group_tests_name("map", tests, NULL, NULL);
 }

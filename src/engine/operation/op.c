@@ -73,15 +73,6 @@ struct op *op_waiting(const struct engine *e, uint64_t tag)
 	return s == NULL ? NULL : op_at(e, (uint32_t)s->value);
 }
 
-static void waiting_forget(struct engine *e, const struct op *op)
-{
-	struct map_slot *s = map_find(&e->ops.waiting, tag_hash(e, op->tag));
-	while (s != NULL && s->value != op->index)
-		s = map_next(&e->ops.waiting, tag_hash(e, op->tag), s);
-	CHECK(s != NULL);
-	map_erase(&e->ops.waiting, tag_hash(e, op->tag), s);
-}
-
 /* Only what may wait long can be cancelled; the rest ends by itself. */
 static bool may_wait_long(enum op_kind kind, bool wait)
 {
@@ -188,7 +179,7 @@ void op_free(struct engine *e, struct op *op)
 {
 	CHECK(op->state != OPS_FREE);
 	if (op->in_waiting)
-		waiting_forget(e, op);
+		map_remove(&e->ops.waiting, tag_hash(e, op->tag), op->index);
 	e->queues.n_observers -= op->kind == OP_OBSERVE;
 	e->ops.n_released -= op->state == OPS_RELEASED;
 	round_reset(e, op);

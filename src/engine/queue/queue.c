@@ -41,11 +41,7 @@ void queue_drop(struct engine *e, struct queue *q)
 {
 	CHECK(q->count == 0);
 	uint64_t index = (uint64_t)(q - e->queues.pool);
-	struct map_slot *s = map_find(&e->queues.map, q->hash);
-	while (s != NULL && s->value != index)
-		s = map_next(&e->queues.map, q->hash, s);
-	CHECK(s != NULL);
-	map_erase(&e->queues.map, q->hash, s);
+	map_remove(&e->queues.map, q->hash, index);
 	q->next_free = e->queues.free;
 	e->queues.free = (uint32_t)index + 1;
 }

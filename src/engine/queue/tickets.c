@@ -92,11 +92,7 @@ static struct ticket *ticket_new(struct engine *e, uint64_t hash, struct bytes k
 
 static void ticket_free(struct engine *e, struct ticket *t)
 {
-	struct map_slot *s = map_find(&e->tickets.map, t->hash);
-	while (s != NULL && s->value != ref_of(e, t))
-		s = map_next(&e->tickets.map, t->hash, s);
-	CHECK(s != NULL);
-	map_erase(&e->tickets.map, t->hash, s);
+	map_remove(&e->tickets.map, t->hash, ref_of(e, t));
 	wheel_remove(&e->tickets.wheel, ref_of(e, t));
 	block_dispose(e, t->block, t->key_bytes);
 	e->tickets.used--;

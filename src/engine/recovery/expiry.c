@@ -84,6 +84,9 @@ void leases_tick(struct engine *e)
 				lease_prefetch_index(e, batch[i].hash);
 		}
 		for (unsigned i = 0; i < n; i++)
+			if (batch[i].hash != 0)
+				(void)map_prefetch_slot(&e->table.leases, batch[i].hash);
+		for (unsigned i = 0; i < n; i++)
 			lease_due(e, batch[i]);
 	}
 }

@@ -7,16 +7,6 @@ static size_t block_bytes(const struct lease *l)
 	return sizeof *l + l->key_bytes + l->value_bytes;
 }
 
-/* Of an entry known to be there: no key is compared. */
-static struct map_slot *slot_of_ref(const struct engine *e, uint64_t hash, uint32_t ref)
-{
-	struct map_slot *s = map_find(&e->table.leases, hash);
-	while (s != NULL && s->value != ref)
-		s = map_next(&e->table.leases, hash, s);
-	CHECK(s != NULL);
-	return s;
-}
-
 /* lease_find() from @s on. Not inlined: its calls would make the usual case save registers. */
 __attribute__((noinline)) static uint32_t find_from(
 	struct engine *e, uint64_t hash, struct bytes key, const struct map_slot *s)
@@ -245,14 +235,13 @@ static void end(struct engine *e, uint64_t hash, uint32_t ref, bool wake)
 {
 	struct lease *l = lease_at(e, ref);
 	key_lease_over(e, l);
-	struct map_slot *s = slot_of_ref(e, hash, ref);
 	if (lease_is_visible(l) && e->now.slow_ns < l->end_ns)
 		log_changed(e, hash, l);
 	/* An attempt that was given up is granted to nobody. */
 	if (wake && l->maxn == l->token)
 		l->maxn = ballot_above(e, l->token);
 	tombs_put(&e->table.tombs, hash, slot_of(e, hash), l->maxn, e->now.slow_ns);
-	map_erase(&e->table.leases, hash, s);
+	map_remove(&e->table.leases, hash, ref);
 	wheel_remove(&e->table.wheel, ref);
 	promise_drop_answers(e, l);
 	count_lease(e, l, -1);
@@ -321,7 +310,7 @@ uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct b
 	if (value.len > 0)
 		memcpy(l->data + l->key_bytes, value.p, value.len);
 	l->value_bytes = (uint16_t)value.len;
-	slot_of_ref(e, hash, ref)->value = to;
+	map_slot_of(&e->table.leases, hash, ref)->value = to;
 	wheel_remove(&e->table.wheel, ref);
 	l->wheel = (struct wheel_link){0};
 	if (lease_is_asked_about(l))
@@ -545,7 +534,7 @@ uint32_t lease_replace(
 			arena_free(&e->table.arena, side, sizeof(struct side));
 		return 0;
 	}
-	slot_of_ref(e, hash, ref)->value = to;
+	map_slot_of(&e->table.leases, hash, ref)->value = to;
 	fill(e, to, side, s, flags);
 	struct lease *l = lease_at(e, to);
 	if (old->maxn > l->maxn)

@@ -47,17 +47,23 @@ static void print_tombs(struct print *p, const struct tombs *t)
 	}
 }
 
+/* The slots that entries have decide the order of a walk, now and after the next insert. */
+static void print_tags(struct print *p, const struct map *m)
+{
+	CHECK(m->n_segments == 1);
+	print_word(p, m->count);
+	if (m->count != 0)
+		print_bytes(p, m->groups, MAP_SEGMENT_GROUPS * sizeof *m->groups);
+}
+
 static void print_table(struct print *p, const struct engine *e)
 {
 	const struct table *t = &e->table;
-	CHECK(t->leases.n_segments == 1);
-	print_word(p, t->leases.count);
-	for (unsigned i = 0, left = (unsigned)t->leases.count; left > 0; i++) {
-		if (t->leases.segments[i].hash == 0)
-			continue;
-		print_entry(p, e, lease_at(e, (uint32_t)t->leases.segments[i].value));
-		left--;
-	}
+	print_tags(p, &t->leases);
+	for (size_t g = 0; g < MAP_SEGMENT_GROUPS; g++)
+		for (unsigned mask = map_taken_slots(&t->leases, g); mask != 0; mask &= mask - 1)
+			print_entry(p, e,
+				lease_at(e, (uint32_t)map_first_slot(&t->leases, g, mask)->value));
 	print_wheel(p, &t->wheel);
 	print_tombs(p, &t->tombs);
 	for (unsigned i = 0; i < RELEASES_NOTED; i++) {
@@ -160,6 +166,7 @@ static void print_queues(struct print *p, const struct engine *e)
 	PRINT_FIELDS(p, &e->queues, free, n_observers);
 	if (run.traits.waiters)
 		PRINT(p, e->queues.waited);
+	print_tags(p, &e->queues.map);
 	print_bytes(p, e->queues.pool, e->queues.touched * sizeof *e->queues.pool);
 	PRINT_FIELDS(p, t, head, lost[NODES_MAX]);
 	PRINT_FIELDS(p, t, mute[1], mute[NODES_MAX]);
