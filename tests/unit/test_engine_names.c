@@ -70,12 +70,32 @@ static void test_names_without_a_lease_are_swept(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the next lock of that client refers to a block that is free. */
+static void test_names_found_last_may_be_swept(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(1, NULL);
+	struct engine *e = f->node[1].engine;
+	for (int i = 0; i < 2 * NAMES_IDLE_MAX; i++) {
+		char client[32];
+		(void)snprintf(client, sizeof client, "client-%d", i);
+		for (int again = 0; again < 3; again++) {
+			name_drop(e, name_take(e, bytes_str(client)));
+			assert_non_null(map_find(&e->table.names, hash_bytes(bytes_str(client))));
+			if (again == 1)
+				fixture_run_ms(f, 1);
+		}
+	}
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_names_one_client_is_stored_once),
 		cmocka_unit_test(test_names_survive_a_change_of_value),
 		cmocka_unit_test(test_names_without_a_lease_are_swept),
+		cmocka_unit_test(test_names_found_last_may_be_swept),
 	};
 	return cmocka_run_group_tests_name("engine_names", tests, NULL, NULL);
 }

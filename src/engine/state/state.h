@@ -110,6 +110,7 @@ struct table {
 	uint64_t voted_ns; /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;
 	uint64_t names_idle, names_cursor;
+	uint32_t last_name; /* found last, or 0: the locks of a pipeline have one client */
 	/* Attempts of this node's clients that were given up. */
 	struct map aborted_map;
 	struct aborted aborted[ABORTED_MAX];

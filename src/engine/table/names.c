@@ -20,20 +20,26 @@ struct bytes name_at(const struct engine *e, uint32_t ref)
 	return ref == 0 ? (struct bytes){0} : bytes_of(at(e, ref)->data, at(e, ref)->bytes);
 }
 
+static uint32_t refer_to(struct engine *e, uint32_t ref)
+{
+	e->table.names_idle -= at(e, ref)->refs == 0;
+	at(e, ref)->refs++;
+	e->table.last_name = ref;
+	return ref;
+}
+
 uint32_t name_take(struct engine *e, struct bytes name)
 {
 	if (name.len == 0)
 		return 0;
+	if (bytes_eq(name_at(e, e->table.last_name), name))
+		return refer_to(e, e->table.last_name);
 	uint64_t hash = hash_bytes(name);
 	struct map_slot *s = map_find(&e->table.names, hash);
 	while (s != NULL && !bytes_eq(name_at(e, (uint32_t)s->value), name))
 		s = map_next(&e->table.names, hash, s);
-	if (s != NULL) {
-		struct name *n = at(e, (uint32_t)s->value);
-		e->table.names_idle -= n->refs == 0;
-		n->refs++;
-		return (uint32_t)s->value;
-	}
+	if (s != NULL)
+		return refer_to(e, (uint32_t)s->value);
 	size_t bytes = sizeof(struct name) + name.len;
 	uint32_t ref = arena_alloc(&e->table.arena, bytes);
 	if (ref == 0)
@@ -74,15 +80,11 @@ void names_tick(struct engine *e)
 	if (e->table.names_idle <= NAMES_IDLE_MAX)
 		return;
 	struct sweep w = {.e = e};
+	e->table.last_name = 0; /* it may go now */
 	e->table.names_cursor = map_scan(&e->table.names, e->table.names_cursor, pick_idle, &w);
 	for (unsigned i = 0; i < w.n; i++) {
 		struct bytes name = name_at(e, w.refs[i]);
-		uint64_t hash = hash_bytes(name);
-		struct map_slot *s = map_find(&e->table.names, hash);
-		while (s != NULL && s->value != w.refs[i])
-			s = map_next(&e->table.names, hash, s);
-		CHECK(s != NULL);
-		map_erase(&e->table.names, hash, s);
+		map_remove(&e->table.names, hash_bytes(name), w.refs[i]);
 		e->table.names_idle--;
 		block_dispose(e, w.refs[i], sizeof(struct name) + name.len);
 	}
