@@ -285,8 +285,8 @@ static void leave(struct engine *e, struct ticket *t)
 {
 	uint64_t hash = t->hash;
 	uint8_t copy[KEY_MAX_BYTES];
-	struct bytes key = bytes_of(copy, t->key_bytes);
 	memcpy(copy, arena_at(&e->table.arena, t->block), t->key_bytes);
+	struct bytes key = bytes_of(copy, t->key_bytes);
 	ticket_free(e, t);
 	ticket_wake_next(e, hash, key);
 }
