@@ -244,7 +244,7 @@ case $mode in
 full) results=results.txt TRACES=$work ;;
 large) results=results_large.txt CPU=3600 HASH=27 ;;
 quick) # a small scope takes longer to optimise than to search
-	results=/dev/null
+	results=/dev/null HASH=21
 	export OPTIMISE=-Og ;;
 *) results=/dev/null ;;
 esac
