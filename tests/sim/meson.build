@@ -86,6 +86,9 @@ place = executable('place', place_sources, sim_commit, small_limits, broken_sour
     c_args: broken_args + ['-DSIM_SMALL_WORLD'] + small_args, link_with: small_first_lib,
     override_options: ['b_sanitize=none', 'optimization=2'],
     dependencies: [xxhash], include_directories: inc)
+test('place_snapshot', executable('test_snapshot', 'test_snapshot.c',
+    objects: place.extract_objects(files('place/snapshot.c') + base_sources),
+    override_options: ['b_sanitize=none'], dependencies: cmocka, include_directories: inc), suite: 'place')
 test('place_single_faults', place, suite: 'place', timeout: 600)
 test('place_pairs', place, args: ['--fixed-masters', '--depth', '2', '--kinds', 'lost,crash'], suite: 'place', timeout: 600,
     priority: 2) # the longest begin first

@@ -9,6 +9,7 @@ import dataclasses
 import hashlib
 import os
 import pathlib
+import platform
 import re
 import signal
 import subprocess
@@ -26,6 +27,8 @@ STOPPED = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 ENGINE_SOURCES = ("src/base/*.[ch]", "src/engine/**/*.[ch]", "src/membership/*.[ch]", "src/wire/msg.h",
                   "src/wire/config_msg.[ch]", "src/wire/membership.[ch]", "src/wire/sync.[ch]",
                   "src/node/restart.[ch]")
+# With a profile, gcc copies a few bytes by `rep movs`, which is slow to start.
+COPY_FLAG = "-mstringop-strategy=libcall" if platform.machine() == "x86_64" else ""
 
 
 def digest(patterns: Sequence[str], root: pathlib.Path = ROOT) -> str:
@@ -76,7 +79,7 @@ def build(folder: str, target: str, trainings: Sequence[Sequence[str]]) -> None:
     must("tools/install_deps", "build", "test")
     must("rm", "-rf", folder)
     must("meson", "setup", folder, "--buildtype=release", "-Dtests=enabled", "-Db_lto=true", "-Db_pgo=generate",
-         "-Dc_args=-O3 -march=native")
+         f"-Dc_args=-O3 -march=native {COPY_FLAG}")
     must("ninja", "-C", folder, target)
     for words in trainings:
         must(f"{folder}/{target}", *words)

@@ -19,7 +19,9 @@ struct print {
 	uint8_t bytes[1 << 20];
 };
 
-static inline void print_bytes(struct print *p, const void *from, size_t len)
+/* Inlined, for most lengths are constants. */
+static inline __attribute__((always_inline)) void print_bytes(
+	struct print *p, const void *from, size_t len)
 {
 	CHECK(len <= sizeof p->bytes - p->len);
 	if (len != 0)

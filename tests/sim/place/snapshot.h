@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-/* Returns zeroed pages that belong to the snapshot. */
+/* Returns zeroed memory that belongs to the snapshot, aligned to 64 bytes. */
 void *snapshot_alloc(size_t bytes);
 /* Saves the present state. Call it once, after all allocations. */
 void snapshot_take(void);
