@@ -462,6 +462,26 @@ static void no_removal_begins_that_needs_a_master_before_its_first_vote(void **s
 	assert_result(1, "");
 }
 
+/* The way out that the operator's page names. */
+static void master_that_never_gets_in_sync_is_removed_first(void **state)
+{
+	(void)state;
+	char error[MEMBERS_ERROR_MAX_BYTES];
+	world(MASTERS, 0, MASTERS);
+	w.slow[3] = true;
+	settle();
+	begin(1, "\1", NULL);
+	later(LONG_S * SEC);
+	assert_true(members_take_result(w.m[1], error));
+	assert_ptr_equal(strstr(error, "NOTREADY master 3 "), error);
+	begin(1, "\1\2", NULL);
+	later(SEC);
+	assert_result(1, "");
+	begin(1, "\1", NULL);
+	later(SEC);
+	assert_result(1, "");
+}
+
 /* Master 3 votes after its quarantine, but has never heard master 2. The same danger. */
 static void no_removal_begins_that_needs_a_forgetful_master(void **state)
 {
@@ -539,6 +559,7 @@ int main(void)
 		cmocka_unit_test(no_removal_begins_that_needs_an_absent_master),
 		cmocka_unit_test(master_that_abstains_vouches_for_nobody),
 		cmocka_unit_test(no_removal_begins_that_needs_a_master_before_its_first_vote),
+		cmocka_unit_test(master_that_never_gets_in_sync_is_removed_first),
 		cmocka_unit_test(no_removal_begins_that_needs_a_forgetful_master),
 		cmocka_unit_test(removal_that_needs_a_forgetful_master_says_noquorum),
 		cmocka_unit_test(noquorum_does_not_depend_on_the_master_that_still_learns),
