@@ -13,6 +13,7 @@
 enum { TRIES_MAX = 1000 }; /* some 20 us: longer than all but the rarest steps */
 
 typedef uint64_t __attribute__((aligned(1), may_alias)) any_word;
+typedef uint8_t __attribute__((vector_size(sizeof(struct map_group)), may_alias)) any_group;
 
 UNWATCHED static inline uint64_t word(const void *p)
 {
@@ -32,6 +33,16 @@ UNWATCHED static inline uint16_t quarter(const uint16_t *p)
 UNWATCHED static inline uint8_t byte(const uint8_t *p)
 {
 	return *(const volatile uint8_t *)p;
+}
+
+/* By one load: the comparison of all tags would wait for the stores of a copy in two words. */
+UNWATCHED static inline struct map_group group_tags(const struct map_group *p)
+{
+	union {
+		any_group bytes;
+		struct map_group group;
+	} read = {.bytes = *(const volatile any_group *)p};
+	return read.group;
 }
 
 UNWATCHED static bool same(const uint8_t *there, struct bytes key)
@@ -79,8 +90,7 @@ UNWATCHED static const struct lease *find(const struct engine *e, uint64_t hash,
 		return NULL;
 	size_t group = map_home_in(segment, hash);
 	for (unsigned n = 0; n < MAP_SEGMENT_GROUPS; n++, group = map_next_group(group)) {
-		struct map_group tags = {.passed = 0};
-		copy((uint8_t *)&tags, (const uint8_t *)&m->groups[group], sizeof tags);
+		struct map_group tags = group_tags(&m->groups[group]);
 		for (unsigned mask = map_group_match(&tags, map_tag(hash)); mask != 0;
 			mask &= mask - 1) {
 			const struct map_slot *s = map_first_slot(m, group, mask);
