@@ -137,12 +137,12 @@ static void remember(struct members *m)
 }
 
 /* Who abstains can still be one of those who have to know the next configuration: that decides
- * nothing. */
+ * nothing. But not while it is forgetful: too few masters might be left for it to hear. */
 static bool is_acceptor(const struct members *m, const struct membership *next)
 {
 	const struct membership *c = &m->reg.committed;
 	return (membership_role(c, m->self) == ROLE_MASTER && !members_abstains(m)) ||
-	       (next != NULL && membership_role(next, m->self) == ROLE_MASTER);
+	       (next != NULL && !m->forgetful && membership_role(next, m->self) == ROLE_MASTER);
 }
 
 static struct change_ballot lowest_accepted(const struct members *m)

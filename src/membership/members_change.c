@@ -32,7 +32,7 @@ static void change_fail(struct members *m, const struct membership *config, cons
 	char left[LEFT_TEXT_BYTES], error[MEMBERS_ERROR_MAX_BYTES];
 	plan_left_text(m, config, &m->change.target, left, sizeof left);
 	(void)snprintf(error, sizeof error,
-		"%.110s: epoch %" PRIu64
+		"%.116s: epoch %" PRIu64
 		" is in force; left to do: %.199s; repeat the command to go on",
 		what, config->epoch, left);
 	change_end(m, error);
@@ -257,6 +257,24 @@ void change_committed(
 
 /* ---- time ---- */
 
+/* An adopted step is named: it may need other masters than the steps that were asked for. */
+static void round_fail(struct members *m)
+{
+	static const char too_few[] =
+		"NOQUORUM too few masters, of before and after the change, answer";
+	const struct change *c = &m->change;
+	const struct membership *config = &m->reg.committed;
+	if (c->phase != CHANGE_ACCEPT || membership_same(&c->value, &c->wanted) ||
+		plan_is_empty(config, &c->value)) {
+		change_fail(m, config, too_few);
+		return;
+	}
+	char step[STEP_TEXT_MAX_BYTES], what[MEMBERS_ERROR_MAX_BYTES];
+	plan_step_text(plan_step_to(config, &c->value), step);
+	(void)snprintf(what, sizeof what, "%s (begun earlier: %s)", too_few, step);
+	change_fail(m, config, what);
+}
+
 static bool round_advance(struct members *m, uint64_t now_ns)
 {
 	struct change *c = &m->change;
@@ -266,8 +284,7 @@ static bool round_advance(struct members *m, uint64_t now_ns)
 		return true;
 	}
 	if (now_ns >= c->patience_ns) {
-		change_fail(m, &m->reg.committed,
-			"NOQUORUM too few masters, of before and after the change, answer");
+		round_fail(m);
 		return true;
 	}
 	if (now_ns < c->due_ns)

@@ -190,6 +190,8 @@ struct obstacle plan_obstacle(
 unsigned plan_majority(const struct membership *c);
 /* Does @next differ from @c by one node, as a step makes it? */
 bool plan_follows(const struct membership *c, const struct membership *next);
+/* The step by which @next follows @c. STEP_NONE for the empty change. */
+struct step plan_step_to(const struct membership *c, const struct membership *next);
 /* Does @next follow @c by an empty change? */
 bool plan_is_empty(const struct membership *c, const struct membership *next);
 /* Could the masters decide an empty change now, and would all linked nodes take it? */

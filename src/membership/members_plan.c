@@ -143,8 +143,7 @@ unsigned plan_steps(
 }
 
 /* The step from @c to @next, if there is one node that changed. */
-static struct step step_between(
-	const struct membership *c, const struct membership *next, const struct member **ret)
+static struct step step_between(const struct membership *c, const struct membership *next)
 {
 	struct step s = {.kind = STEP_NONE};
 	for (unsigned node = 1; node < NODES; node++) {
@@ -155,7 +154,6 @@ static struct step step_between(
 		if (s.kind != STEP_NONE)
 			return (struct step){.kind = STEP_NONE};
 		s.node = (uint8_t)node;
-		*ret = membership_find(next, s.node);
 		if (after == ROLE_MASTER)
 			s.kind = before == ROLE_REPLICA ? STEP_PROMOTE : STEP_ADD_MASTER;
 		else if (after == ROLE_REPLICA)
@@ -180,14 +178,20 @@ bool plan_is_empty(const struct membership *c, const struct membership *next)
 	return leads_to(c, (struct step){.kind = STEP_EMPTY}, "", next);
 }
 
-bool plan_follows(const struct membership *c, const struct membership *next)
+struct step plan_step_to(const struct membership *c, const struct membership *next)
 {
-	const struct member *entry = NULL;
-	struct step s = step_between(c, next, &entry);
+	struct step s = step_between(c, next);
 	if (s.kind == STEP_NONE && next->max_lease_ms > c->max_lease_ms)
 		s = (struct step){.kind = STEP_MAX_LEASE, .max_lease_ms = next->max_lease_ms};
+	return s;
+}
+
+bool plan_follows(const struct membership *c, const struct membership *next)
+{
+	struct step s = plan_step_to(c, next);
 	if (s.kind == STEP_NONE)
 		return plan_is_empty(c, next);
+	const struct member *entry = membership_find(next, s.node);
 	return leads_to(c, s, entry != NULL ? entry->addr : "", next);
 }
 

@@ -201,6 +201,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ABSTAINS_ON] = "abstains-on",
 	[MUTANT_FORGETFUL_VOUCHES] = "forgetful-vouches",
 	[MUTANT_ABSTAINER_VOUCHES] = "abstainer-vouches",
+	[MUTANT_FORGETFUL_ACCEPTS] = "forgetful-accepts",
 	[MUTANT_JOINER_FORGETFUL] = "joiner-forgetful",
 	[MUTANT_STAYER_UNSYNCED] = "stayer-unsynced",
 	[MUTANT_STAYER_FORGETFUL] = "stayer-forgetful",

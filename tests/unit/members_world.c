@@ -124,6 +124,38 @@ void down(unsigned id)
 		link_nodes(a, id, false);
 }
 
+void all_follow(void)
+{
+	for (unsigned a = 1; a <= N; a++)
+		for (uint8_t b = 1; w.m[a] != NULL && b <= N; b++)
+			members_follows(w.m[a], b, true);
+}
+
+void link_both(unsigned a, unsigned b, bool up)
+{
+	link_nodes(a, b, up);
+	link_nodes(b, a, up);
+}
+
+void link_to_all(unsigned id)
+{
+	for (unsigned other = 1; other <= N; other++) {
+		if (w.m[other] == NULL)
+			continue;
+		link_nodes(id, other, true);
+		link_nodes(other, id, true);
+	}
+}
+
+void lose_file_of(unsigned masters, unsigned id)
+{
+	down(id);
+	w.disk[id] = (struct members_register){.committed = config_of(masters, 0)};
+	boot(id, true);
+	save(id);
+	all_follow();
+}
+
 struct members_target target_of(const char *masters, const char *replicas)
 {
 	struct members_target t = {.has_replicas = replicas != NULL};

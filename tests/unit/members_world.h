@@ -39,6 +39,11 @@ void later(uint64_t ns);
 /* @masters, @replicas and nonmembers after them, @all together, all linked. */
 void world(unsigned masters, unsigned replicas, unsigned all);
 void down(unsigned id);
+void all_follow(void);
+void link_both(unsigned a, unsigned b, bool up);
+void link_to_all(unsigned id);
+/* @id starts again, as one of so many @masters. It is not linked yet. */
+void lose_file_of(unsigned masters, unsigned id);
 /* Ids as bytes of a string: "\1\2". */
 struct members_target target_of(const char *masters, const char *replicas);
 int set_nodes(unsigned id, const char *masters, const char *replicas, char *why);

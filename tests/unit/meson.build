@@ -163,6 +163,7 @@ unit_tests = [
     ['members_abstention', files('test_members_abstention.c', 'members_world.c'), [node_dep]],
     ['members_change', files('test_members_change.c', 'members_world.c'), [node_dep]],
     ['members_random', files('test_members_random.c'), [node_dep]],
+    ['members_unfinished', files('test_members_unfinished.c', 'members_world.c'), [node_dep]],
     ['locker', files('test_locker.c'), [fake_node, liblocker_inside_dep]],
     ['locker_ask', files('test_locker_ask.c'), [fake_node, liblocker_inside_dep]],
     ['locker_observer', files('test_locker_observer.c'), [fake_node, liblocker_inside_dep]],

@@ -4,33 +4,6 @@
 
 enum { MASTERS = 3, ALL = 4, LONG_S = 60 };
 
-static void all_follow(void)
-{
-	for (unsigned a = 1; a <= N; a++)
-		for (uint8_t b = 1; w.m[a] != NULL && b <= N; b++)
-			members_follows(w.m[a], b, true);
-}
-
-static void link_to_all(unsigned id)
-{
-	for (unsigned other = 1; other <= N; other++) {
-		if (w.m[other] == NULL)
-			continue;
-		link_nodes(id, other, true);
-		link_nodes(other, id, true);
-	}
-}
-
-/* It is not linked yet. */
-static void lose_file_of(unsigned masters, unsigned id)
-{
-	down(id);
-	w.disk[id] = (struct members_register){.committed = config_of(masters, 0)};
-	boot(id, true);
-	save(id);
-	all_follow();
-}
-
 static void lose_file(unsigned id)
 {
 	lose_file_of(MASTERS, id);
@@ -246,12 +219,6 @@ static void setnodes_takes_the_place_of_the_empty_change(void **state)
 	later(SEC);
 	assert_result(1, "");
 	assert_int_equal(epoch_at(1), 2);
-}
-
-static void link_both(unsigned a, unsigned b, bool up)
-{
-	link_nodes(a, b, up);
-	link_nodes(b, a, up);
 }
 
 static void cut_off(unsigned id)

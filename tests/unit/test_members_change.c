@@ -241,13 +241,6 @@ static void test_members_dead_master_is_replaced(void **state)
 	assert_int_equal(w.seen[3].joined, 4);
 }
 
-static void all_follow(unsigned all)
-{
-	for (unsigned a = 1; a <= all; a++)
-		for (unsigned b = 1; b <= all; b++)
-			members_follows(w.m[a], (uint8_t)b, true);
-}
-
 static int set_max_lease(unsigned id, uint32_t ms, char *why)
 {
 	const struct members_target t = {.max_lease_ms = ms};
@@ -260,7 +253,7 @@ static void test_members_longer_leases_are_known_to_all_masters(void **state)
 	(void)state;
 	char why[MEMBERS_ERROR_MAX_BYTES] = "";
 	world(3, 1, 5);
-	all_follow(5);
+	all_follow();
 	assert_int_equal(set_max_lease(2, 59999, why), -EINVAL);
 	assert_non_null(strstr(why, "ERR max-lease is 60000 ms and can only be raised"));
 	assert_int_equal(set_max_lease(2, 60000, why), 0);
@@ -297,7 +290,7 @@ static void test_members_longer_leases_wait_for_who_cannot_follow(void **state)
 	(void)state;
 	char why[MEMBERS_ERROR_MAX_BYTES] = "";
 	world(3, 0, 4);
-	all_follow(4);
+	all_follow();
 	members_follows(w.m[1], 4, false); /* an earlier release, which only coordinates */
 	assert_int_equal(set_max_lease(1, 300000, why), 0);
 	settle();
