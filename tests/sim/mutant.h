@@ -40,6 +40,7 @@ enum mutant {
 	MUTANT_SPLIT_PAUSES,     /* the winner of a split pauses as long as its rivals */
 	MUTANT_SPLIT_HASTY,      /* ... or these pause for less than a round */
 	MUTANT_SPLIT_UNDECIDED,  /* a master that does not vote decides a split */
+	MUTANT_SPLIT_HOPELESS,   /* a coordinator with too few voters keeps its promises */
 	MUTANT_LOCK_LATE,        /* votes count beyond the window */
 	MUTANT_BELIEF_LATE,      /* validity counts from the grant */
 	MUTANT_BELIEF_DRIFTLESS, /* holders allow for no drift */

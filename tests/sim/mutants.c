@@ -28,6 +28,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SPLIT_PAUSES] = "split-pauses",
 	[MUTANT_SPLIT_HASTY] = "split-hasty",
 	[MUTANT_SPLIT_UNDECIDED] = "split-undecided",
+	[MUTANT_SPLIT_HOPELESS] = "split-hopeless",
 	[MUTANT_LOCK_LATE] = "lock-late",
 	[MUTANT_BELIEF_LATE] = "belief-late",
 	[MUTANT_BELIEF_DRIFTLESS] = "belief-driftless",

@@ -69,11 +69,56 @@ static void far_rivals_need_two_rounds(void **state)
 	assert_decided_within(far_apart(5, 146, NULL), 5, 650);
 }
 
+static void sever(struct fixture *f, unsigned a, unsigned b)
+{
+	fixture_cut(f, a, b, true);
+	fixture_link(f, a, b, false);
+}
+
+/* Node @hopeless is linked to a majority, but to too few voters. Nodes 1 and 2 reach enough.
+ * Danger: its waiter keeps a promise through all its attempts, and nobody gets the key. */
+static void assert_no_key_is_shut_by(struct fixture *f, unsigned hopeless)
+{
+	for (unsigned k = 0; k < KEYS; k++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "k%u", k);
+		uint64_t first = fixture_lock_wait(f, hopeless, key, "x", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 100);
+		uint64_t second = fixture_lock_wait(f, 1 + k % 2, key, "y", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 200);
+		assert_true(fixture_is_ok(f, second));
+		assert_null(fixture_result(f, first));
+		fixture_cancel(f, hopeless, first);
+	}
+	fixture_free(f);
+}
+
+static void waiter_beside_a_full_disk_shuts_no_key(void **state)
+{
+	(void)state;
+	struct fixture *f = far_apart(3, 2, low_ceiling_at_node_3);
+	sever(f, 2, 3);
+	assert_no_key_is_shut_by(f, 3);
+}
+
+static void waiter_beside_a_restarted_master_shuts_no_key(void **state)
+{
+	(void)state;
+	struct fixture *f = far_apart(5, 2, NULL);
+	fixture_crash(f, 5);
+	fixture_restart(f, 5);
+	sever(f, 4, 2);
+	sever(f, 4, 3);
+	assert_no_key_is_shut_by(f, 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(master_below_its_ceiling_decides_no_split),
 		cmocka_unit_test(far_rivals_need_two_rounds),
+		cmocka_unit_test(waiter_beside_a_full_disk_shuts_no_key),
+		cmocka_unit_test(waiter_beside_a_restarted_master_shuts_no_key),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -340,7 +340,9 @@ static void give_way(struct engine *e, struct op *op)
 
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
-	bool keeps_seat = op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
+	/* Who reaches too few voters would only keep the key from those who reach enough. */
+	bool can_win = round_count(e, op, VERDICT_ACK) + f->refused >= e->masters.majority;
+	bool keeps_seat = can_win && op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	if (f->stale || keeps_seat) {
 		op->prev = op->uid;
