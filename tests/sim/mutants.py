@@ -45,6 +45,7 @@ mutants - break the rules of the protocol, one at a time, and see that the simul
 
 usage: tools/mutants [SECONDS] [NAME ...]
        tools/mutants --check [NAME ...]
+       tools/mutants --renew [SECONDS] [NAME ...]
 
 Builds the simulator with switches that break a rule each (tests/sim/mutant.h), in build-torture.
 Then every rule, or those named, is broken and seeds are tried from 1 on, {EVENTS} events each,
@@ -53,6 +54,7 @@ the result replaces the table tests/sim/mutants.txt; with one it is only shown.
 
   --check  run just the seed that the table names for each rule, and the same seed with no rule
            broken: seconds instead of minutes. Says which rows are no longer true
+  --renew  look for seeds only for the rows that are no longer true, and write them into the table
   --list   the names
   -h, --help
 
@@ -198,8 +200,23 @@ def check(sim, names):
             print(f"seed {seed}, nothing broken: {whole.kind or whole.trouble}")
             bad += 1
     print(f"{len(names)} rules, {bad} rows that are not true" + (
-        ": look for seeds anew with tools/mutants" if bad else ""))
+        ": look for seeds anew with tools/mutants --renew" if bad else ""))
     return 1 if bad else 0
+
+
+def renew(sim: str, names: list[str], seconds: int) -> int:
+    """A row without a new seed stays as it is, so that --check goes on to object."""
+    outdated = [name for name, (kind, seed) in read_table().items()
+                if name in names and simulate(sim, name, seed, 1, 600).kind != kind]
+    results = search(sim, outdated, seconds)
+    what = rules()
+    rows = {name: row(r, what[name]) + "\n" for name, r in results.items() if r.seed}
+    with open(TABLE, encoding="utf-8") as f:
+        lines = [rows.get(line.split()[0], line) for line in f]
+    with open(TABLE, "w", encoding="utf-8") as f:
+        f.writelines(lines)
+    print(f"{len(rows)} of {len(outdated)} outdated rows have a new seed in {os.path.relpath(TABLE)}")
+    return 0 if len(rows) == len(outdated) else 1
 
 
 def few(sim):
@@ -225,7 +242,7 @@ def report(results, seconds):
 
 
 def main(words):
-    seconds, checking, names = 180, False, []
+    seconds, mode, names = 180, None, []
     known = list(rules())
     for word in words:
         if word in ("-h", "--help"):
@@ -234,8 +251,8 @@ def main(words):
         if word == "--list":
             print("\n".join(known))
             return 0
-        if word == "--check":
-            checking = True
+        if word in ("--check", "--renew"):
+            mode = word
         elif word.startswith("--few="):
             return few(word.partition("=")[2])
         elif word.isdigit() and int(word) > 0:
@@ -245,8 +262,10 @@ def main(words):
         else:
             usage(f"no rule or option '{word}'")
     sim = build()
-    if checking:
+    if mode == "--check":
         return check(sim, names or known)
+    if mode == "--renew":
+        return renew(sim, names or known, seconds)
     results = search(sim, names or known, seconds)
     if not names:
         write_table(results)
