@@ -41,6 +41,10 @@ enum mutant {
 	MUTANT_SPLIT_HASTY,      /* ... or these pause for less than a round */
 	MUTANT_SPLIT_UNDECIDED,  /* a master that does not vote decides a split */
 	MUTANT_SPLIT_HOPELESS,   /* a coordinator with too few voters keeps its promises */
+	MUTANT_SPLIT_WITH_COPY,  /* ... or takes a dead copy for a rival */
+	MUTANT_OWNER_HOPELESS,   /* ... or keeps the first place as queue owner */
+	MUTANT_RELEASE_AWAITS,   /* a half done release waits for a master with a full disk */
+	MUTANT_RELEASE_QUITS,    /* ... or ends before the last copy has answered */
 	MUTANT_LOCK_LATE,        /* votes count beyond the window */
 	MUTANT_BELIEF_LATE,      /* validity counts from the grant */
 	MUTANT_BELIEF_DRIFTLESS, /* holders allow for no drift */

@@ -455,6 +455,12 @@ void fixture_move_apart(struct fixture *f, unsigned way_ms)
 	}
 }
 
+void fixture_sever(struct fixture *f, unsigned a, unsigned b)
+{
+	fixture_cut(f, a, b, true);
+	fixture_link(f, a, b, false);
+}
+
 void fixture_pause(struct fixture *f, unsigned id, bool paused)
 {
 	f->node[id].paused = paused;

@@ -129,6 +129,8 @@ void fixture_missed(struct fixture *f, unsigned id);
 /* Cut or mend both directions. */
 void fixture_cut(struct fixture *f, unsigned a, unsigned b, bool cut);
 void fixture_link(struct fixture *f, unsigned a, unsigned b, bool up);
+/* Cut both directions, and both nodes notice. */
+void fixture_sever(struct fixture *f, unsigned a, unsigned b);
 void fixture_pause(struct fixture *f, unsigned id, bool paused);
 /* Each message takes @way_ms from now on, and all nodes measure that by locks of other keys. */
 void fixture_move_apart(struct fixture *f, unsigned way_ms);

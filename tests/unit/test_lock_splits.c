@@ -69,12 +69,6 @@ static void far_rivals_need_two_rounds(void **state)
 	assert_decided_within(far_apart(5, 146, NULL), 5, 650);
 }
 
-static void sever(struct fixture *f, unsigned a, unsigned b)
-{
-	fixture_cut(f, a, b, true);
-	fixture_link(f, a, b, false);
-}
-
 /* Node @hopeless is linked to a majority, but to too few voters. Nodes 1 and 2 reach enough.
  * Danger: its waiter keeps a promise through all its attempts, and nobody gets the key. */
 static void assert_no_key_is_shut_by(struct fixture *f, unsigned hopeless)
@@ -97,7 +91,7 @@ static void waiter_beside_a_full_disk_shuts_no_key(void **state)
 {
 	(void)state;
 	struct fixture *f = far_apart(3, 2, low_ceiling_at_node_3);
-	sever(f, 2, 3);
+	fixture_sever(f, 2, 3);
 	assert_no_key_is_shut_by(f, 3);
 }
 
@@ -107,8 +101,8 @@ static void waiter_beside_a_restarted_master_shuts_no_key(void **state)
 	struct fixture *f = far_apart(5, 2, NULL);
 	fixture_crash(f, 5);
 	fixture_restart(f, 5);
-	sever(f, 4, 2);
-	sever(f, 4, 3);
+	fixture_sever(f, 4, 2);
+	fixture_sever(f, 4, 3);
 	assert_no_key_is_shut_by(f, 4);
 }
 

@@ -340,8 +340,10 @@ static void give_way(struct engine *e, struct op *op)
 
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
-	/* Who reaches too few voters would only keep the key from those who reach enough. */
-	bool can_win = round_count(e, op, VERDICT_ACK) + f->refused >= e->masters.majority;
+	/* Who reaches too few voters would only keep the key from those who reach enough. No rival
+	 * withdraws a confirmed copy. */
+	unsigned voters = round_count(e, op, VERDICT_ACK) + f->refused - f->held_confirmed;
+	bool can_win = voters >= e->masters.majority;
 	bool keeps_seat = can_win && op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	if (f->stale || keeps_seat) {

@@ -360,6 +360,14 @@ void release_answered(struct engine *e, struct op *op)
 		unknown_later(e, op);
 }
 
+/* A master that cannot raise its ceiling answers no RELEASE, but it is never silent. */
+static bool answer_may_come(const struct engine *e, const struct op *op)
+{
+	uint64_t waited_ns = e->now.fast_ns - op->t0_ns;
+	bool overdue = waited_ns >= e->attempt_ns / 2 && waited_ns >= 4 * e->rtt_ns;
+	return round_is_awaited(e, op) && !overdue;
+}
+
 /* A rival has outdated the guard, and under a new one those that have answered are enough. Only
  * with a copy removed: such a release is never refused, which would be said before it has landed.
  */
@@ -367,7 +375,7 @@ static bool can_do_without_the_silent(const struct engine *e, const struct op *o
 {
 	return op->state == OPS_RELEASE && op->removed != 0 && !op->voided &&
 	       count_bits(op->answered) >= e->masters.majority &&
-	       round_count(e, op, VERDICT_PROMISED) != 0 && !round_is_awaited(e, op) &&
+	       round_count(e, op, VERDICT_PROMISED) != 0 && !answer_may_come(e, op) &&
 	       may_send_again(e, op);
 }
 

@@ -413,7 +413,10 @@ static void round_lost(struct engine *e, struct op *op)
 						count_bits(op->answered) == e->cfg.n_masters);
 	if (resume_release(e, op))
 		return;
-	if (round_count(e, op, VERDICT_ABSENT) >= e->masters.majority) /* as in extend.c */
+	bool is_absent = round_count(e, op, VERDICT_ABSENT) >= e->masters.majority;
+	if (is_absent && op->removed != 0 && round_is_awaited(e, op))
+		return; /* the last master may have the copy that this release has left */
+	if (is_absent)  /* as in extend.c */
 		absent(e, op);
 	else if (finish_release(e, op))
 		return;

@@ -248,13 +248,20 @@ void ticket_expect_next(struct engine *e, struct op *op)
 	op_timer(e, op, due_ns);
 }
 
+/* A majority may be linked, and yet too few of its masters vote. */
+static bool tries_with_hope(const struct op *op)
+{
+	bool in_vain = op->attempts >= 3 && op->refusal == OUT_NOQUORUM;
+	return (op->state == OPS_LOCK_TRY || op->state == OPS_LOCK_BACKOFF) && !in_vain;
+}
+
 void queue_wake_first(struct engine *e, uint64_t hash, struct bytes key, bool ended)
 {
 	/* A waiter with a ticket elsewhere is woken from there. */
 	struct op *head = queue_head_of(e, hash, key);
 	bool here = head != NULL && (head->owner == 0 || head->owner == e->cfg.self);
 	bool parked = here && head->state == OPS_LOCK_PARKED;
-	bool tries = here && (head->state == OPS_LOCK_TRY || head->state == OPS_LOCK_BACKOFF);
+	bool tries = here && tries_with_hope(head);
 	bool has_place = (parked || tries) && majority_is_reachable(e, slot_of(e, hash));
 	if (!ticket_wake_first(e, hash, key, has_place ? head->place : UINT64_MAX, ended)) {
 		if (here)
