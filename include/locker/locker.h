@@ -130,7 +130,10 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * ... ASYNC get a connection for each wait in line. Where a node has a port for each of its threads
  * (--shard-ports), the first and the last of these connections get others beside them, one for each
  * thread, so that commands reach the thread that serves their key; where such a port cannot be
- * reached, or stops answering, they go the ordinary way. */
+ * reached, or stops answering, they go the ordinary way.
+ *
+ * The first extension takes over an idle connection if there is one, so that a lease does not
+ * depend on a new handshake. */
 
 struct locker_client;
 

@@ -73,6 +73,7 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 
 	conn->slow |= !conn->hurried && ns < c->connect_ns;
 	conn->cut_short |= conn->hurried;
+	conn->was_idle = false;
 	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, (long long)(ns / NS_PER_MS));
 }
 
@@ -451,8 +452,9 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 		return;
 	}
 	if (conn->state != CONN_READY) {
-		if (!conn->next)
+		if (!conn->next && !conn->was_idle)
 			note_failure(conn, failure, what);
+		conn->was_idle = false;
 		conn_connect(conn);
 		return;
 	}
@@ -462,17 +464,23 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	hand_over(conn, what);
 }
 
+static int ask_for_threads(struct conn *conn)
+{
+	struct bytes word = bytes_str("SHARDINFO");
+
+	return resp_command(&conn->out, 1, &word);
+}
+
 void conn_greet(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
-	struct bytes threads = bytes_str("SHARDINFO");
 
 	conn->state = CONN_GREETING;
 	conn->greeted = false;
 	const char *why = credentials_greet(c->credentials, c->name, &conn->out);
 	if (why)
 		conn_fail(conn, LOCKER_REFUSED, "no password to log in with: %s", why);
-	else if (lane_is_direct(conn->lane) && resp_command(&conn->out, 1, &threads) < 0)
+	else if (lane_is_direct(conn->lane) && ask_for_threads(conn) < 0)
 		conn_fail(conn, LOCKER_MEMORY, "out of memory");
 }
 
@@ -591,10 +599,44 @@ static struct conn *direct_for(struct conn *conn, const struct request *r)
 	return conn;
 }
 
+static struct conn *find_idle(const struct locker_client *c, const struct request *r)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (conn->state == CONN_READY && conn->load == 0 && conn->node == c->preferred &&
+			(takes(conn, LANE_ASK, r) || takes(conn, LANE_LINE, r)))
+			return conn;
+	}
+	return NULL;
+}
+
+/* A handshake may wait behind a crowd, and a node may take no more clients. So the first extension
+ * gets an idle connection, and a command without a lease opens the next one. Later extensions do
+ * not: what has ended their connection may have struck the idle ones, too.
+ *
+ * It goes through the end of a greeting again, which tells its thread, and whether the node hangs.
+ */
+static void take_over_idle(struct locker_client *c, const struct request *r)
+{
+	struct conn *conn = find_idle(c, r);
+
+	if (!conn || ask_for_threads(conn) < 0)
+		return;
+	free(conn->standing);
+	conn->standing = NULL;
+	conn->lane = LANE_KEEP;
+	conn->state = CONN_GREETING;
+	conn->was_idle = true;
+	wait_for_greeting(conn);
+}
+
 static struct conn *conn_for(struct locker_client *c, const struct request *r)
 {
 	enum lane lane = request_lane(c, r);
 
+	if (r->command.verb == LOCKER_EXTEND && !c->has_kept)
+		take_over_idle(c, r);
+	c->has_kept |= lane == LANE_KEEP;
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
 		if (takes(conn, lane, r))

@@ -95,6 +95,7 @@ struct locker_client {
 	struct node *nodes;
 	size_t n_nodes;
 	size_t preferred; /* the last that served, or the one behind a failed one */
+	bool has_kept;    /* a request has gone to LANE_KEEP */
 	struct list conns;
 	struct conn *dead;
 	struct list callbacks;
@@ -266,6 +267,7 @@ struct conn {
 	bool hurried;    /* this node has less time to greet than usual ... */
 	bool cut_short;  /* ... and one has not done it in that time */
 	bool retired;    /* takes no new requests */
+	bool was_idle;   /* if it turns out closed, that says nothing of its node */
 	bool greeted;    /* CONN_GREETING: and has yet to tell of its threads */
 	bool direct;     /* to one thread of the node, beside an ordinary one */
 	unsigned thread; /* which serves it */

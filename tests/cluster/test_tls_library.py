@@ -73,6 +73,11 @@ class Tls(TestCase):
         self.addCleanup(cluster.abandon)
         return cluster
 
+    def node_context(self) -> ssl.SSLContext:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(self.path("node.crt"), self.path("node.key"))
+        return context
+
     def environment(self, **env):
         ours = ("LOCKER_AUTH", "LOCKER_CACERT", "LOCKER_NODES")
         return {**{name: value for name, value in os.environ.items() if name not in ours}, **env}
@@ -325,6 +330,7 @@ class Relay:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
         self.resumed, self.sockets = [], []
+        self.shakes_hands = True
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):
@@ -336,6 +342,9 @@ class Relay:
             threading.Thread(target=self.serve, args=(raw,), daemon=True).start()
 
     def serve(self, raw):
+        if not self.shakes_hands:
+            self.sockets.append(raw)
+            return
         try:
             client = self.context.wrap_socket(raw, server_side=True)
         except (OSError, ssl.SSLError):
@@ -370,6 +379,29 @@ class Relay:
                 pass
 
 
+class NoNewConnections(Tls):
+    """Danger: the first extension waits for a handshake behind a crowd, and the lock is lost beside an idle
+    connection."""
+
+    def assert_kept(self, take: str) -> None:
+        with Cluster(1, **PATIENT) as cluster:
+            relay = Relay(self.node_context(), cluster[1].address)
+            self.addCleanup(relay.close)
+            shell = Shell(self, [os.path.join(PROGRAMS, "lock_shell"), relay.address, self.key, "3000", "extend"],
+                          env=self.environment(LOCKER_CACERT=self.cacert))
+            self.assertEqual(shell.ask(take), "OK")
+            relay.shakes_hands = False
+            time.sleep(3.2)
+            self.assertEqual((shell.ask("valid"), shell.ask("release")), ("yes", "OK"))
+            self.assertEqual(shell.end(), 0)
+
+    def test_a_lock_is_kept(self) -> None:
+        self.assert_kept("take 0")
+
+    def test_a_lock_that_was_waited_for_is_kept(self) -> None:
+        self.assert_kept("take 10000")
+
+
 class Resumed(Tls):
     def test_nodes_with_one_secret_take_one_another_s_tickets(self):
         secret = self.path("cluster.key")
@@ -390,8 +422,7 @@ class Resumed(Tls):
     def test_a_session_goes_on_at_the_next_node(self):
         """Its ticket is good there too, and so is the certificate that it began with."""
         with Cluster(1, **PATIENT) as cluster:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(self.path("node.crt"), self.path("node.key"))
+            context = self.node_context()
             relays = [Relay(context, cluster[1].address) for _ in range(2)]
             shell = Shell(self, [os.path.join(PROGRAMS, "lock_shell"),
                                  ",".join(relay.address for relay in relays), self.key, "20000"],
