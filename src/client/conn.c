@@ -611,7 +611,7 @@ static struct conn *find_idle(const struct locker_client *c, const struct reques
 }
 
 /* A handshake may wait behind a crowd, and a node may take no more clients. So the first extension
- * gets an idle connection, and a command without a lease opens the next one. Later extensions do
+ * gets an idle connection, and the next command of that lane opens a new one. Later extensions do
  * not: what has ended their connection may have struck the idle ones, too.
  *
  * It goes through the end of a greeting again, which tells its thread, and whether the node hangs.
