@@ -132,9 +132,9 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * thread, so that commands reach the thread that serves their key; where such a port cannot be
  * reached, or stops answering, they go the ordinary way.
  *
- * The first extension takes over an idle connection if there is one, and then needs no
- * handshake. The next command for that connection opens a new one. That may be the change of a held
- * lock's value, and the library does not extend that lock meanwhile. */
+ * Extensions, releases and locker_update() share the connection that keeps locks. The first of them
+ * takes over an idle connection if there is one, and then needs no handshake. The next other
+ * command opens a new one. */
 
 struct locker_client;
 

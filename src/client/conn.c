@@ -73,7 +73,7 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 
 	conn->slow |= !conn->hurried && ns < c->connect_ns;
 	conn->cut_short |= conn->hurried;
-	conn->was_idle = false;
+	conn->was_idle &= c->n_nodes == 1; /* a balancer may have another node */
 	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, (long long)(ns / NS_PER_MS));
 }
 
@@ -250,7 +250,7 @@ static void hurry(struct conn *conn, const struct request *r)
 	int64_t ns = r->answer_ns * (conn->failures < c->n_nodes ? 1 : PATIENCE_GROWTH);
 	int64_t at_ns = c->now_ns + (half_ns < ns ? half_ns : ns);
 
-	if (tries_left(conn) <= 1 || at_ns >= conn->timer.at_ns)
+	if ((tries_left(conn) <= 1 && !conn->was_idle) || at_ns >= conn->timer.at_ns)
 		return;
 	conn->hurried = true;
 	timer_set(&c->timers, &conn->timer, at_ns);
@@ -610,9 +610,9 @@ static struct conn *find_idle(const struct locker_client *c, const struct reques
 	return NULL;
 }
 
-/* A handshake may wait behind a crowd, and a node may take no more clients. So the first extension
- * gets an idle connection, and the next command of that lane opens a new one. Later extensions do
- * not: what has ended their connection may have struck the idle ones, too.
+/* A handshake may wait behind a crowd, and a node may take no more clients. So the first request of
+ * LANE_KEEP gets an idle connection, and the other lane opens a new one. Later requests do not:
+ * what has ended their connection may have struck the idle ones, too.
  *
  * It goes through the end of a greeting again, which tells its thread, and whether the node hangs.
  */
@@ -634,7 +634,7 @@ static struct conn *conn_for(struct locker_client *c, const struct request *r)
 {
 	enum lane lane = request_lane(c, r);
 
-	if (r->command.verb == LOCKER_EXTEND && !c->has_kept)
+	if (lane == LANE_KEEP && !c->has_kept)
 		take_over_idle(c, r);
 	c->has_kept |= lane == LANE_KEEP;
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {

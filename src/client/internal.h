@@ -132,7 +132,7 @@ enum locker_outcome client_new(const struct locker_client_options *options,
  * anything else, and what waits is to hold up nothing. */
 enum lane {
 	LANE_ASK,
-	LANE_KEEP,    /* extensions and releases */
+	LANE_KEEP,    /* extensions, releases, and the updates of held locks */
 	LANE_PULSE,   /* is this very node alive? */
 	LANE_WAIT,    /* one command that blocks for each connection */
 	LANE_RAW,     /* locker_ask(): one command that may block, and replies of any size */
@@ -185,6 +185,7 @@ struct request {
 	enum locker_outcome refusal; /* the last that another node may not repeat */
 	bool background;             /* counted in client->background */
 	bool on_wire;
+	bool keeps;  /* UPDATE: the extensions of a lock wait for it */
 	bool once;   /* sent twice it would do something else: not again when unsure */
 	bool anew;   /* LOCK: an earlier grant may have its value, so no repetition is IDEMPOTENT */
 	bool unsure; /* an earlier try may have taken effect */
@@ -198,6 +199,9 @@ struct request {
 /* Send @command (a checked one); @timeout_ns for all tries beside the wait, @answer_ns for each.
  * NULL: out of memory, and @done is not called. */
 struct request *request_submit(struct locker_client *c, const struct locker_command *command,
+	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
+/* The same, for the UPDATE of a lock that the library holds. */
+struct request *request_update(struct locker_client *c, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
 /* Follow a key until request_cancel(). @done: no node can be followed, or knows how. */
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,

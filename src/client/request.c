@@ -27,6 +27,8 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case LOCKER_RELEASE:
 	case VERB_SHORTEN:
 		return LANE_KEEP;
+	case LOCKER_UPDATE:
+		return r->keeps ? LANE_KEEP : LANE_ASK;
 	case LOCKER_LOCK:
 		if (waits(r) && !c->no_async)
 			return LANE_LINE;

@@ -89,6 +89,20 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 	return submit(c, &like);
 }
 
+struct request *request_update(struct locker_client *c, const struct locker_command *command,
+	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
+{
+	struct request like = {.command = *command,
+		.keeps = true,
+		.done = done,
+		.context = context,
+		.answer_ns = answer_ns,
+		.wait_end_ns = c->now_ns,
+		.end_ns = later(c->now_ns, timeout_ns)};
+
+	return submit(c, &like);
+}
+
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context)
 {

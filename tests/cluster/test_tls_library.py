@@ -383,7 +383,7 @@ class NoNewConnections(Tls):
     """Danger: the first extension waits for a handshake behind a crowd, and the lock is lost beside an idle
     connection."""
 
-    def assert_kept(self, take: str) -> None:
+    def assert_kept(self, take: str, seconds: float = 3.2) -> None:
         with Cluster(1, **PATIENT) as cluster:
             relay = Relay(self.node_context(), cluster[1].address)
             self.addCleanup(relay.close)
@@ -391,7 +391,7 @@ class NoNewConnections(Tls):
                           env=self.environment(LOCKER_CACERT=self.cacert))
             self.assertEqual(shell.ask(take), "OK")
             relay.shakes_hands = False
-            time.sleep(3.2)
+            time.sleep(seconds)
             self.assertEqual((shell.ask("valid"), shell.ask("release")), ("yes", "OK"))
             self.assertEqual(shell.end(), 0)
 
@@ -400,6 +400,9 @@ class NoNewConnections(Tls):
 
     def test_a_lock_that_was_waited_for_is_kept(self) -> None:
         self.assert_kept("take 10000")
+
+    def test_a_lock_is_released_before_its_first_extension(self) -> None:
+        self.assert_kept("take 0", seconds=0)
 
 
 class Resumed(Tls):

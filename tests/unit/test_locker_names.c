@@ -184,6 +184,52 @@ static void test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal(void **
 	answer_at(0);
 }
 
+/* Danger: the node of the idle connection hangs, and the release fails although the balancer has
+ * other nodes. */
+static void test_one_name_is_dialled_anew_where_the_idle_connection_hangs(void **state)
+{
+	struct locker_command release = {
+		.verb = LOCKER_RELEASE, .key = locker_text("k"), .value = locker_text("v")};
+
+	use_one_name();
+	world.nodes[0].silent = true;
+	assert_int_equal(locker_submit(world.client, &release, heard_fn, &heard), LOCKER_OK);
+	world_settle(&world);
+	world_pass(&world, world.client->connect_ns / NS_PER_MS);
+	world_settle(&world);
+	world.nodes[0].silent = false;
+	heard.calls = 0;
+	world_answer(&world, world_expect(&world, 0, "RELEASE k v"), RELEASED);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+}
+
+/* The same for an extension. Danger: the time to connect is longer than the lease. */
+static void test_one_name_is_dialled_anew_before_the_lease_ends(void **state)
+{
+	struct locker_lock_options options = {
+		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900, .extend = true};
+	struct locker_lock *lock = NULL;
+
+	use_one_name();
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect(&world, 0, "LOCK k v 900"), GRANT("7", "899"));
+	world_settle(&world);
+	world.nodes[0].silent = true;
+	for (int third = 1; third <= 2; third++) {
+		world_pass(&world, 300);
+		world_settle(&world);
+	}
+	size_t n_conns = world.nodes[0].n_conns;
+	world.nodes[0].silent = false;
+	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
+	locker_lock_free(lock);
+	/* A release that fails would leave a question to the name server for the next test. */
+	world_answer(&world, world_expect(&world, 0, "RELEASE k v TOKEN 7"), RELEASED);
+	world_settle(&world);
+	assert_int_equal(n_conns, 2);
+}
+
 /* The first address is silent. Danger: an answer of the name server makes it skip the second. */
 static void test_names_are_not_replaced_under_a_connection_that_tries_them(void **state)
 {
@@ -228,6 +274,8 @@ int main(void)
 		TEST(test_names_are_looked_up_again_after_a_failure),
 		TEST(test_names_keep_their_address_while_no_other_is_known),
 		TEST(test_one_name_for_many_nodes_is_dialled_anew_after_a_refusal),
+		TEST(test_one_name_is_dialled_anew_where_the_idle_connection_hangs),
+		TEST(test_one_name_is_dialled_anew_before_the_lease_ends),
 		TEST(test_names_are_not_replaced_under_a_connection_that_tries_them),
 		/* Last: its thread may take the answer to the next test's question. */
 		TEST(test_names_outlive_their_client),
