@@ -22,6 +22,7 @@ foreach t : [
     ['max_lease', 360, true],
     ['membership', 600, true, ['Members', 'BadInput', 'CommandLine']],
     ['http', 360, true],
+    ['stuck_changes', 360, true],
     ['restarts', 360, true],
     ['state_files', 360, true],
     ['other_clients', 360, true],

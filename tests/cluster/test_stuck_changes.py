@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+"""A change of the members cannot end, and the operator takes the way out that src/server/README.md names."""
+import shutil
+
+from harness import Cluster, TestCase, eventually, main, node_states
+from load import OPTIONS, Keeper, agreed
+
+
+class WaysOut(TestCase):
+    def test_a_half_made_removal_needs_a_master_whose_machine_is_lost(self) -> None:
+        """Danger: two of three masters run, and yet the third can never be replaced."""
+        with Cluster(3, **OPTIONS) as cluster:
+            one, two, three = cluster.nodes
+            four = cluster.add_node()
+            keeper = Keeper(one)
+            two.break_disk()
+            self.assertWord(cluster.set_nodes((1, 2)), "NOQUORUM")
+            two.kill()
+            shutil.rmtree(two.state_dir)
+            self.assertIn("begun earlier: remove master 3", str(cluster.set_nodes((1, 3, 4))))
+
+            two.start(new_cluster=False)
+            self.assertEqual(cluster.set_nodes_at_last((1, 3, 4), tries=3), b"OK")
+            agreed([one, three, four], (1, 3, 4))
+            self.assertEqual(keeper.wrong(four), [])
+
+    def test_one_of_the_masters_that_leave_never_gets_in_sync(self) -> None:
+        """Danger: a master without room for the locks keeps the cluster from shrinking."""
+        with Cluster(3, **OPTIONS) as cluster:
+            one, two, three = cluster.nodes
+            keeper = Keeper(one)
+            three.kill()
+            three.start(max_leases=1)
+            with one.client() as client:
+                eventually(lambda: node_states(client)[3][0] == b"resync", "master 3 asks for the locks")
+            self.assertIn("NOTREADY master 3 ", str(cluster.set_nodes((1,))))
+
+            self.assertEqual(cluster.set_nodes((1, 2)), b"OK")
+            self.assertEqual(cluster.set_nodes((1,)), b"OK")
+            agreed([one, two], (1,))
+            self.assertEqual(keeper.wrong(one), [])
+
+
+if __name__ == "__main__":
+    main()
