@@ -42,8 +42,14 @@ enum mutant {
 	MUTANT_SPLIT_UNDECIDED,  /* a master that does not vote decides a split */
 	MUTANT_SPLIT_HOPELESS,   /* a coordinator with too few voters keeps its promises */
 	MUTANT_SPLIT_WITH_COPY,  /* ... or takes a dead copy for a rival */
+	MUTANT_SPLIT_WITH_DOUBT, /* ... or a master in doubt for a voter */
 	MUTANT_OWNER_HOPELESS,   /* ... or keeps the first place as queue owner */
-	MUTANT_RELEASE_AWAITS,   /* a half done release waits for a master with a full disk */
+	MUTANT_SPLIT_STARVES,    /* a master behind a broken link gives way to every lock */
+	MUTANT_CEILING_SILENT,   /* a master with a full disk does not answer */
+	MUTANT_CEILING_DENIES,   /* ... or refuses a release that has removed its copy */
+	MUTANT_CEILING_REFUSES,  /* its CEIL ends an attempt before the others say HELD */
+	MUTANT_REDLOCK_AWAITS,   /* a release that another node has finished waits for all */
+	MUTANT_RELEASE_AWAITS,   /* a half done release waits for an answer that is lost */
 	MUTANT_RELEASE_QUITS,    /* ... or ends before the last copy has answered */
 	MUTANT_LOCK_LATE,        /* votes count beyond the window */
 	MUTANT_BELIEF_LATE,      /* validity counts from the grant */
@@ -105,6 +111,7 @@ enum mutant {
 	MUTANT_UPDATE_YIELDS,      /* an update gives way to strangers */
 	MUTANT_TRIAL_NEVER,        /* a stranger has its ballot promised at once */
 	MUTANT_TRIAL_EXTEND,       /* ... if it extends */
+	MUTANT_TRIAL_OUTRUN,       /* ... if another node has done its release */
 	MUTANT_TRIAL_WRITES,       /* the answers to a trial count as promises */
 	MUTANT_TRIAL_SLOW,         /* a trial although its round takes the time of the release */
 	MUTANT_ORIGINAL_NEVER,     /* strangers write back a value that has never changed */
@@ -129,7 +136,6 @@ enum mutant {
 	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
 	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
 	MUTANT_TRYLOCK_OF_WAITERS,  /* ... and so does a LOCK without WAIT, with its promises */
-	MUTANT_TRYLOCK_OF_OTHERS,   /* ... or the coordinator's own master is asked only once */
 	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
 	MUTANT_ABORT_UNNOTED,    /* an attempt passes for granted if no ABORT could be sent */
 	MUTANT_DOUBLE_UNNOTED, /* an attempt that all have refused is not remembered as given up */

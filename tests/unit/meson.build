@@ -109,6 +109,7 @@ unit_tests = [
     ['waiter_refused', files('test_waiter_refused.c'), [fixture, engine_dep]],
     ['release_detour', files('test_release_detour.c'), [fixture, engine_dep]],
     ['lock_splits', files('test_lock_splits.c'), [fixture, engine_dep]],
+    ['one_bad_master', files('test_one_bad_master.c'), [fixture, engine_dep]],
     ['lasting_faults', files('test_lasting_faults.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],
     ['linger', files('test_linger.c'), [fixture, engine_dep]],

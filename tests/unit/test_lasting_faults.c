@@ -84,6 +84,30 @@ static void dead_copy_is_no_rival(void **state)
 	}
 }
 
+/* Master 3 has heard of a lock from master 2 alone, and cannot ask again. */
+static void master_in_doubt_is_no_voter(void **state)
+{
+	(void)state;
+	struct fixture *f = cluster(fixture_one_slot);
+	f->detours = false;
+	hold(f, 1, "k");
+	fixture_lose(f, 1, 2, MSG_RELEASE);
+	release(f, 1, "k");
+	fixture_resync(f, 3);
+	fixture_run_ms(f, 60);
+	fixture_sever(f, 1, 3);
+	fixture_sever(f, 2, 3);
+	fixture_let_go(f);
+	fixture_run_ms(f, 4000);
+	fixture_sever(f, 2, 4);
+	(void)fixture_lock(f, 4, "k", "first", TTL_MS);
+	fixture_run_ms(f, 50);
+	uint64_t waiter = fixture_lock_wait(f, 2, "k", "next", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, SERVED_MS);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 /* A stranger has prepared at master 2 alone, so the holder's first RELEASE is refused there. */
 static void assert_release_gets_past_a_stranger(struct fixture *f)
 {
@@ -95,6 +119,14 @@ static void assert_release_gets_past_a_stranger(struct fixture *f)
 }
 
 /* Master 3 answers all but the RELEASE, so it never counts as silent. */
+static void release_does_without_a_lost_answer(void **state)
+{
+	(void)state;
+	struct fixture *f = cluster(fixture_one_slot);
+	fixture_lose(f, 1, 3, MSG_RELEASE);
+	assert_release_gets_past_a_stranger(f);
+}
+
 static void release_does_without_a_master_whose_disk_is_full(void **state)
 {
 	(void)state;
@@ -115,6 +147,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(queue_owner_with_too_few_voters_keeps_no_place),
 		cmocka_unit_test(dead_copy_is_no_rival),
+		cmocka_unit_test(master_in_doubt_is_no_voter),
+		cmocka_unit_test(release_does_without_a_lost_answer),
 		cmocka_unit_test(release_does_without_a_master_whose_disk_is_full),
 		cmocka_unit_test(half_done_release_hears_the_last_copy),
 	};

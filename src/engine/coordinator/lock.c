@@ -338,13 +338,20 @@ static void give_way(struct engine *e, struct op *op)
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
 
+/* A coordinator with too few voters would only keep the key from those that have enough. No rival
+ * withdraws a confirmed copy. But in the first attempts its RELEASE may still be on a detour. */
+static bool can_win(const struct engine *e, const struct op *op, const struct failure *f)
+{
+	unsigned voters = round_count(e, op, VERDICT_ACK) + f->refused;
+	voters -= round_count(e, op, VERDICT_SHADOW);
+	if (op->attempts >= 3)
+		voters -= f->held_confirmed;
+	return voters >= e->masters.majority;
+}
+
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
-	/* Who reaches too few voters would only keep the key from those who reach enough. No rival
-	 * withdraws a confirmed copy. */
-	unsigned voters = round_count(e, op, VERDICT_ACK) + f->refused - f->held_confirmed;
-	bool can_win = voters >= e->masters.majority;
-	bool keeps_seat = can_win && op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
+	bool keeps_seat = can_win(e, op, f) && op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	if (f->stale || keeps_seat) {
 		op->prev = op->uid;
@@ -471,7 +478,7 @@ static unsigned count_refusals(const struct engine *e, const struct op *op, unsi
 {
 	unsigned refused = count_bits(op->answered) - votes;
 	if (refused != 0 && round_count(e, op, VERDICT_HELD) != 0)
-		refused -= round_count(e, op, VERDICT_RESYNC);
+		refused -= round_count(e, op, VERDICT_RESYNC) + round_count(e, op, VERDICT_CEIL);
 	return refused;
 }
 
@@ -517,7 +524,7 @@ static void attempt_timer(struct engine *e, struct op *op)
 	struct msg m = trylock(e, op);
 	op->repeated = true;
 	round_repeat(e, op, &m);
-	round_self(e, op, &m, due_ns); /* its ceiling may have been too low for an answer */
+	op_timer(e, op, due_ns);
 }
 
 void lock_timer(struct engine *e, struct op *op)

@@ -360,7 +360,7 @@ void release_answered(struct engine *e, struct op *op)
 		unknown_later(e, op);
 }
 
-/* A master that cannot raise its ceiling answers no RELEASE, but it is never silent. */
+/* A master whose RELEASE or answer was lost does not become silent by that. */
 static bool answer_may_come(const struct engine *e, const struct op *op)
 {
 	uint64_t waited_ns = e->now.fast_ns - op->t0_ns;

@@ -151,6 +151,14 @@ static bool is_foreign(
 	return !repeated && !release_is_of(e, op, token, value);
 }
 
+/* The client has asked all masters for this release, and another one may have done it. Then this
+ * one is a stranger to the next lock. Of an even number each may have to finish_release(). */
+static bool may_be_outrun(const struct engine *e, const struct op *op)
+{
+	return op->kind == OP_RELEASE && op->idempotent && !op->may_land &&
+	       e->masters.self_index != NO_MASTER && e->cfg.n_masters % 2 == 1;
+}
+
 /* By the answers to its EXTEND, or by this node's copy, the client is a stranger, whose ballot
  * would only hold up the holder. Where rounds take long, a holder whose node has missed a write has
  * no time for one more. */
@@ -158,11 +166,13 @@ static bool begins_with_trial(struct engine *e, const struct op *op)
 {
 	if (op->goal == GOAL_EXTEND && round_count(e, op, VERDICT_MISMATCH) > 0)
 		return round_count(e, op, VERDICT_ACK) == 0;
-	if (op->sent || TRIAL_RTTS * e->rtt_ns > e->attempt_ns)
+	bool outrun = may_be_outrun(e, op) && !op->trial;
+	if ((op->sent && !outrun) || TRIAL_RTTS * e->rtt_ns > e->attempt_ns)
 		return false;
 	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
-	return ref != 0 &&
-	       is_foreign(e, op, lease_at(e, ref)->token, lease_value(lease_at(e, ref)));
+	if (ref == 0)
+		return outrun;
+	return is_foreign(e, op, lease_at(e, ref)->token, lease_value(lease_at(e, ref)));
 }
 
 void prepare_start(struct engine *e, struct op *op)
@@ -414,7 +424,7 @@ static void round_lost(struct engine *e, struct op *op)
 	if (resume_release(e, op))
 		return;
 	bool is_absent = round_count(e, op, VERDICT_ABSENT) >= e->masters.majority;
-	if (is_absent && op->removed != 0 && round_is_awaited(e, op))
+	if (is_absent && op->removed != 0 && !op->idempotent && round_is_awaited(e, op))
 		return; /* the last master may have the copy that this release has left */
 	if (is_absent)  /* as in extend.c */
 		absent(e, op);

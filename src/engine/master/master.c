@@ -14,6 +14,16 @@ static void seal(struct engine *e, uint64_t hash, uint32_t ref, uint64_t n)
 		tombs_put(&e->table.tombs, hash, slot_of(e, hash), n, e->now.slow_ns);
 }
 
+/* An answer that seals @n has to outlive a crash. While the ceiling is below @n the master says
+ * instead that it does not vote: a coordinator would wait for a master that says nothing. */
+static bool answer_if_covered(struct engine *e, uint64_t n, struct msg *reply)
+{
+	if (ballot_cover(e, n))
+		return true;
+	reply->verdict = reply->req_type == MSG_TRYLOCK ? VERDICT_CEIL : VERDICT_RESYNC;
+	return !(reply->flags & MSG_WAS_LIVE); /* a refusal would deny that the copy is gone */
+}
+
 static void tell_instance(const struct engine *e, const struct lease *l, struct msg *reply)
 {
 	reply->uid = lease_uid(l);
@@ -55,7 +65,7 @@ static bool on_blocked(
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;
-		return ballot_cover(e, sealed_n);
+		return answer_if_covered(e, sealed_n, reply);
 	}
 	if ((m->type == MSG_EXTEND || m->type == MSG_ACCEPT) && !(l->flags & LEASE_IN_REPAIR))
 		repair_hinted(e, hash, m->key);
@@ -109,7 +119,7 @@ static bool on_trylock(
 		reply->verdict = VERDICT_HELD;
 		tell_instance(e, lease_at(e, ref), reply);
 		ask_if_overdue(e, ref);
-		return ballot_cover(e, m->uid.n);
+		return answer_if_covered(e, m->uid.n, reply);
 	}
 	if (master_lingers(e)) {
 		reply->verdict = VERDICT_RESYNC;
@@ -180,7 +190,7 @@ static bool on_release(
 	if (prepared && m->op_id == 0)
 		answer_alike(e, m, reply);
 	seal(e, hash, ref, sealed_n);
-	return ballot_cover(e, sealed_n);
+	return answer_if_covered(e, sealed_n, reply);
 }
 
 static bool on_abort(
@@ -288,7 +298,7 @@ static bool on_prepare(
 		/* This may be called released (release.c): no late vote brings it back. */
 		uint64_t sealed_n = ballot_above(e, m->b.n);
 		seal(e, hash, 0, sealed_n);
-		return ballot_cover(e, sealed_n);
+		return answer_if_covered(e, sealed_n, reply);
 	}
 	struct lease *l = lease_at(e, ref);
 	if (m->flags & MSG_TRIAL)

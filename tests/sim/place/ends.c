@@ -19,6 +19,7 @@ static void mend(struct world *w)
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		w->node[id].slow_ns = 0;
 		node_wake(w, id);
+		fault_mend_disk(w, id);
 		if (node_lingers(&w->node[id]))
 			node_stop(w, id);
 		if (!w->node[id].up)

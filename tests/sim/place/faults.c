@@ -26,6 +26,7 @@ static const struct {
 	[HELD] = {"held", "what the node sends is held back for 0.8 attempt-times"},
 	[HANGUP] = {"hangup", "the node's clients lose their connections and ask elsewhere"},
 	[SLOW] = {"slow", "messages to the node take most of an attempt-time until the end"},
+	[FULL] = {"full", "the node cannot raise its ballot ceiling until the end"},
 };
 
 const char *fault_name(enum fault_kind kind)
@@ -253,6 +254,26 @@ void fault_unlink(struct world *w, unsigned id, uint64_t ns)
 	}
 }
 
+/* As a minute after its disk has filled up: the engine has asked for a higher ceiling in vain. */
+void fault_fill_disk(struct node *n)
+{
+	if (!node_is_older(n) && n->engine->out.hlc < n->engine->out.ceiling)
+		n->engine->out.ceiling = n->engine->out.hlc + 1;
+}
+
+bool fault_disk_is_full(const struct node *n)
+{
+	return n->up && !node_is_older(n) && n->engine->out.ceiling < n->durable_n;
+}
+
+void fault_mend_disk(struct world *w, unsigned id)
+{
+	const struct node *n = &w->node[id];
+	if (fault_disk_is_full(n))
+		node_step(
+			w, id, &(struct event){.type = EV_CEILING, .ceiling_n = n->durable_n}, -1);
+}
+
 static unsigned event_kind(const struct event *ev)
 {
 	if (ev->type == EV_OP)
@@ -314,6 +335,10 @@ void fault_stepped(struct world *w, unsigned id, const struct event *ev)
 	case SLOW:
 		lasts = UINT64_MAX / 2;
 		n->slow_ns = attempt * 3 / 2;
+		break;
+	case FULL:
+		lasts = 0; /* the others do without it at once */
+		fault_fill_disk(n);
 		break;
 	default: /* CUTOFF, HEARS_NOT */
 		fault_cut_off(w, id, fault == CUTOFF, lasts);

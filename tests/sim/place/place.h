@@ -64,6 +64,7 @@ enum fault_kind {
 	HELD,      /* what the node sends is held back for 0.8 attempt-times */
 	HANGUP,    /* its clients lose their connections, and ask other nodes */
 	SLOW,      /* until the end, what is sent to the node takes most of an attempt-time */
+	FULL,      /* until the end, or a restart, the node cannot raise its ballot ceiling */
 	FAULT_KINDS,
 };
 
@@ -99,6 +100,10 @@ void fault_cut_off(struct world *w, unsigned id, bool both_ways, uint64_t ns);
 void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns);
 /* The links of the node break, and are made again later. */
 void fault_unlink(struct world *w, unsigned id, uint64_t ns);
+/* The node cannot raise its ceiling until its disk is mended. No effect on the first release. */
+void fault_fill_disk(struct node *n);
+bool fault_disk_is_full(const struct node *n);
+void fault_mend_disk(struct world *w, unsigned id);
 
 /* ---- scenarios.c ---- */
 
@@ -173,6 +178,7 @@ struct scenario {
 	uint8_t slow_nodes;      /* a bit per node whose clock runs slow; the others run fast */
 	uint8_t far;             /* messages to and from this node take 2.5 ms more */
 	uint8_t away;     /* without a fault free keys can be locked while this node is away */
+	uint8_t full;     /* the disk of this node is full from the start */
 	bool membership;  /* the masters change, or there are replicas */
 	uint32_t without; /* a bit per fault_kind that is not placed: too few masters would be left
 			   * that know the lock */

@@ -158,6 +158,8 @@ static void begin(struct world *w, const struct plan *p)
 	for (unsigned i = 0; i < w->n; i++)
 		run.masters[OPERATOR] |= (uint16_t)(1u << w->master[i]);
 	run.masters[OPERATOR_2] = run.masters[OPERATOR];
+	if (s->full != 0)
+		fault_fill_disk(&w->node[s->full]);
 	script_begin(w);
 }
 

@@ -41,6 +41,9 @@ static bool is_repaired(const struct world *w, enum trouble_kind now)
 	for (unsigned i = 0; i < run.troubles; i++)
 		if (matters(run.trouble[i].kind, now) && w->now < run.trouble[i].end + repair_ns(w))
 			return false;
+	for (unsigned id = 1; id <= w->nodes; id++)
+		if (fault_disk_is_full(&w->node[id]))
+			return false;
 	return spaced_masters_work(w) && holders_have_extended(w);
 }
 
