@@ -112,6 +112,7 @@ enum mutant {
 	MUTANT_TRIAL_NEVER,        /* a stranger has its ballot promised at once */
 	MUTANT_TRIAL_EXTEND,       /* ... if it extends */
 	MUTANT_TRIAL_OUTRUN,       /* ... if another node has done its release */
+	MUTANT_TRIAL_QUITS,        /* such a release gives up while the next lock is half granted */
 	MUTANT_TRIAL_WRITES,       /* the answers to a trial count as promises */
 	MUTANT_TRIAL_SLOW,         /* a trial although its round takes the time of the release */
 	MUTANT_ORIGINAL_NEVER,     /* strangers write back a value that has never changed */

@@ -92,6 +92,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_TRIAL_NEVER] = "trial-never",
 	[MUTANT_TRIAL_EXTEND] = "trial-extend",
 	[MUTANT_TRIAL_OUTRUN] = "trial-outrun",
+	[MUTANT_TRIAL_QUITS] = "trial-quits",
 	[MUTANT_TRIAL_WRITES] = "trial-writes",
 	[MUTANT_TRIAL_SLOW] = "trial-slow",
 	[MUTANT_ORIGINAL_NEVER] = "original-never",

@@ -1,5 +1,5 @@
-/* A single fault at master 3 of three: its disk is full, or one of its links fails. Clients do
- * nothing unusual. */
+/* A single master has a full disk, or fails to send or to get messages. Clients do nothing unusual.
+ */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
@@ -51,6 +51,26 @@ static void held_key_is_refused_in_one_round_beside_a_full_disk(void **state)
 	uint64_t rival = fixture_lock(f, 1, "k", "rival", TTL_MS);
 	fixture_run_ms(f, 2 * WAY_MS + 2);
 	assert_int_equal(fixture_reply(f, rival)->outcome, OUT_HELD);
+	fixture_free(f);
+}
+
+static void disks_that_fill_up(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	cfg->ceiling_n = 1;
+}
+
+/* Danger: the coordinator's own CEIL ends each attempt, and a held key is NOQUORUM. */
+static void held_key_is_refused_by_the_better_of_two_masters(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(2, disks_that_fill_up);
+	fixture_ceiling(f, 2, BALLOT_MAX);
+	uint64_t first = fixture_lock(f, 1, "k", "holder", TTL_MS);
+	fixture_ceiling(f, 1, f->node[1].ceiling_n);
+	assert_int_equal(fixture_await(f, first), OUT_OK);
+	f->wall_us += 2 * CEILING_STEP_N;
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "rival", TTL_MS)), OUT_HELD);
 	fixture_free(f);
 }
 
@@ -108,6 +128,24 @@ static void late_redlock_release_leaves_the_next_holder_its_ballot(void **state)
 	uint64_t release = fixture_release(f, 2, "k", "next");
 	fixture_run_ms(f, 2 * WAY_MS + 1);
 	assert_true(fixture_is_ok(f, release));
+	fixture_free(f);
+}
+
+/* One of five is down. Danger: two have the next lock and two not yet, and the client hears
+ * UNKNOWN. */
+static void late_redlock_release_outlasts_a_half_granted_lock(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(5, fixture_one_slot);
+	fixture_crash(f, 5);
+	hold(f, 1);
+	assert_int_equal(fixture_await(f, redlock_release(f, 1)), OUT_OK);
+	fixture_delay(f, 1, 3, MSG_TRYLOCK);
+	fixture_delay(f, 1, 4, MSG_TRYLOCK);
+	(void)fixture_lock(f, 1, "k", "next", TTL_MS);
+	uint64_t late = redlock_release(f, 3);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, late), OUT_OK);
 	fixture_free(f);
 }
 
@@ -186,9 +224,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(held_key_is_refused_in_one_round_beside_a_full_disk),
+		cmocka_unit_test(held_key_is_refused_by_the_better_of_two_masters),
 		cmocka_unit_test(redlock_release_frees_the_key_beside_a_full_disk),
 		cmocka_unit_test(redlock_release_that_another_node_has_finished_is_ok),
 		cmocka_unit_test(late_redlock_release_leaves_the_next_holder_its_ballot),
+		cmocka_unit_test(late_redlock_release_outlasts_a_half_granted_lock),
 		cmocka_unit_test(master_denies_no_release_that_took_its_copy),
 		cmocka_unit_test(waiter_behind_a_broken_link_gets_a_busy_key),
 	};

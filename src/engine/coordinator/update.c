@@ -415,6 +415,14 @@ static bool leave_the_silent(struct engine *e, struct op *op)
 	return true;
 }
 
+/* The next lock may be half granted, and no rival refuses a trial. Of a bare majority the halves
+ * may stay as they are. */
+static bool trial_is_split(const struct engine *e, const struct op *op)
+{
+	return op->trial && may_be_outrun(e, op) && round_outstanding(op) == 0 &&
+	       count_bits(op->answered) > e->masters.majority && e->now.fast_ns < op->deadline_ns;
+}
+
 /* A majority cannot be had in this round any more. */
 static void round_lost(struct engine *e, struct op *op)
 {
@@ -434,7 +442,7 @@ static void round_lost(struct engine *e, struct op *op)
 		goal_failed(e, op, OUT_LIMIT);
 	else if (e->now.fast_ns < op->deadline_ns && contended)
 		retry_in_turn(e, op);
-	else if (round_is_early(e, op))
+	else if (round_is_early(e, op) || trial_is_split(e, op))
 		op_retry_later(e, op);
 	else if (round_outstanding(op) == 0)
 		goal_failed(e, op, contended ? OUT_BUSY : OUT_UNKNOWN);
