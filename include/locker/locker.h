@@ -132,9 +132,8 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * thread, so that commands reach the thread that serves their key; where such a port cannot be
  * reached, or stops answering, they go the ordinary way.
  *
- * Extensions, releases and locker_update() share the connection that keeps locks. The first of them
- * takes over an idle connection if there is one, and then needs no handshake. The next other
- * command opens a new one. */
+ * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
+ * borrow one that is idle. */
 
 struct locker_client;
 

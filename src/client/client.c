@@ -408,12 +408,14 @@ enum locker_outcome client_new(const struct locker_client_options *options,
 	c->clock.read(c->clock.context, &c->now);
 	c->sleep_until_ns = NEVER_NS;
 	c->linger.fire = linger_over;
+	c->borrow.fire = borrow_fire;
 	enum locker_outcome outcome =
 		take_options(c, options) ? take_nodes(c, options->nodes) : LOCKER_USAGE;
 	if (outcome == LOCKER_OK && !open_descriptors(c))
 		outcome = LOCKER_MEMORY;
-	if (outcome == LOCKER_OK && timer_reserve(&c->timers) < 0)
-		outcome = LOCKER_MEMORY;
+	for (int i = 0; i < 2 && outcome == LOCKER_OK; i++) /* linger and borrow */
+		if (timer_reserve(&c->timers) < 0)
+			outcome = LOCKER_MEMORY;
 	if (outcome == LOCKER_OK && !options->own_loop && start_driver(c) < 0)
 		outcome = LOCKER_MEMORY;
 	if (outcome == LOCKER_OK)

@@ -73,7 +73,6 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 
 	conn->slow |= !conn->hurried && ns < c->connect_ns;
 	conn->cut_short |= conn->hurried;
-	conn->was_idle &= c->n_nodes == 1; /* a balancer may have another node */
 	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, (long long)(ns / NS_PER_MS));
 }
 
@@ -250,7 +249,7 @@ static void hurry(struct conn *conn, const struct request *r)
 	int64_t ns = r->answer_ns * (conn->failures < c->n_nodes ? 1 : PATIENCE_GROWTH);
 	int64_t at_ns = c->now_ns + (half_ns < ns ? half_ns : ns);
 
-	if ((tries_left(conn) <= 1 && !conn->was_idle) || at_ns >= conn->timer.at_ns)
+	if (tries_left(conn) <= 1 || at_ns >= conn->timer.at_ns)
 		return;
 	conn->hurried = true;
 	timer_set(&c->timers, &conn->timer, at_ns);
@@ -318,6 +317,29 @@ static void dispatch_later(struct locker_client *c, struct request *r)
 	timer_set(&c->timers, &r->conn->timer, c->now_ns + REST_MS * NS_PER_MS);
 }
 
+/* No node takes a new connection. One may still serve those that it has. */
+static void give_up(struct conn *conn)
+{
+	struct locker_client *c = conn->client;
+	struct conn *lender = conn->lane == LANE_KEEP ? conn_find_lender(c) : NULL;
+	struct list requests;
+
+	take_requests(conn, &requests);
+	if (conn->lane != LANE_PULSE)
+		c->preferred = conn->node;
+	bury(conn);
+	while (!list_empty(&requests)) {
+		struct request *r = take_first(&requests);
+
+		if (lender)
+			conn_enqueue(lender, r);
+		else if (request_waits_on(c, r))
+			dispatch_later(c, r);
+		else
+			request_fail(c, r, conn->failure, conn->why);
+	}
+}
+
 /* Connect to this node or the next that can be had; with none of them its requests have failed and
  * it is buried. */
 void conn_connect(struct conn *conn)
@@ -351,19 +373,7 @@ void conn_connect(struct conn *conn)
 		note_failure(conn, LOCKER_CONNECT,
 			r == -ENOENT ? "no address is known for this name" : strerror(-r));
 	}
-	struct list requests;
-	take_requests(conn, &requests);
-	if (conn->lane != LANE_PULSE)
-		c->preferred = conn->node;
-	bury(conn);
-	while (!list_empty(&requests)) {
-		struct request *r = take_first(&requests);
-
-		if (request_waits_on(c, r))
-			dispatch_later(c, r);
-		else
-			request_fail(c, r, conn->failure, conn->why);
-	}
+	give_up(conn);
 }
 
 static void move_requests(struct conn *conn, struct list *requests, const char *why)
@@ -452,9 +462,8 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 		return;
 	}
 	if (conn->state != CONN_READY) {
-		if (!conn->next && !conn->was_idle)
+		if (!conn->next)
 			note_failure(conn, failure, what);
-		conn->was_idle = false;
 		conn_connect(conn);
 		return;
 	}
@@ -464,23 +473,17 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	hand_over(conn, what);
 }
 
-static int ask_for_threads(struct conn *conn)
-{
-	struct bytes word = bytes_str("SHARDINFO");
-
-	return resp_command(&conn->out, 1, &word);
-}
-
 void conn_greet(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
+	struct bytes threads = bytes_str("SHARDINFO");
 
 	conn->state = CONN_GREETING;
 	conn->greeted = false;
 	const char *why = credentials_greet(c->credentials, c->name, &conn->out);
 	if (why)
 		conn_fail(conn, LOCKER_REFUSED, "no password to log in with: %s", why);
-	else if (lane_is_direct(conn->lane) && ask_for_threads(conn) < 0)
+	else if (lane_is_direct(conn->lane) && resp_command(&conn->out, 1, &threads) < 0)
 		conn_fail(conn, LOCKER_MEMORY, "out of memory");
 }
 
@@ -599,44 +602,10 @@ static struct conn *direct_for(struct conn *conn, const struct request *r)
 	return conn;
 }
 
-static struct conn *find_idle(const struct locker_client *c, const struct request *r)
-{
-	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
-		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->state == CONN_READY && conn->load == 0 && conn->node == c->preferred &&
-			(takes(conn, LANE_ASK, r) || takes(conn, LANE_LINE, r)))
-			return conn;
-	}
-	return NULL;
-}
-
-/* A handshake may wait behind a crowd, and a node may take no more clients. So the first request of
- * LANE_KEEP gets an idle connection, and the other lane opens a new one. Later requests do not:
- * what has ended their connection may have struck the idle ones, too.
- *
- * It goes through the end of a greeting again, which tells its thread, and whether the node hangs.
- */
-static void take_over_idle(struct locker_client *c, const struct request *r)
-{
-	struct conn *conn = find_idle(c, r);
-
-	if (!conn || ask_for_threads(conn) < 0)
-		return;
-	free(conn->standing);
-	conn->standing = NULL;
-	conn->lane = LANE_KEEP;
-	conn->state = CONN_GREETING;
-	conn->was_idle = true;
-	wait_for_greeting(conn);
-}
-
 static struct conn *conn_for(struct locker_client *c, const struct request *r)
 {
 	enum lane lane = request_lane(c, r);
 
-	if (lane == LANE_KEEP && !c->has_kept)
-		take_over_idle(c, r);
-	c->has_kept |= lane == LANE_KEEP;
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
 		if (takes(conn, lane, r))
@@ -654,13 +623,38 @@ int conn_dispatch(struct locker_client *c, struct request *r)
 
 	if (!conn)
 		return -ENOMEM;
+	conn_enqueue(conn, r);
+	return 0;
+}
+
+void conn_enqueue(struct conn *conn, struct request *r)
+{
+	struct locker_client *c = conn->client;
+
 	list_add_tail(&conn->queued, &r->link);
 	r->conn = conn;
 	conn->load++;
 	timer_set(&c->timers, &r->timer, r->end_ns);
 	if (conn->timer.slot != 0)
 		hurry(conn, r);
-	return 0;
+	if (conn->lane == LANE_KEEP && conn->state != CONN_READY && c->borrow.slot == 0)
+		timer_set(&c->timers, &c->borrow, c->now_ns + BORROW_MS * NS_PER_MS);
+}
+
+bool conn_can_lend(const struct conn *conn)
+{
+	return (conn->lane == LANE_ASK || conn->lane == LANE_LINE) && conn->state == CONN_READY &&
+	       conn->load == 0 && !conn->retired && !conn->direct;
+}
+
+struct conn *conn_find_lender(const struct locker_client *c)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (conn_can_lend(conn))
+			return conn;
+	}
+	return NULL;
 }
 
 void conn_dispatch_again(struct locker_client *c, struct request *r)

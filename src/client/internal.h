@@ -95,7 +95,6 @@ struct locker_client {
 	struct node *nodes;
 	size_t n_nodes;
 	size_t preferred; /* the last that served, or the one behind a failed one */
-	bool has_kept;    /* a request has gone to LANE_KEEP */
 	struct list conns;
 	struct conn *dead;
 	struct list callbacks;
@@ -103,7 +102,8 @@ struct locker_client {
 	size_t background; /* requests that give back what nobody wants any more */
 	bool given_back;   /* all of that, or nobody waits for it longer */
 	struct timer linger;
-	bool no_async; /* a node knows no LOCK ... ASYNC: it is of an older version */
+	struct timer borrow; /* runs while requests wait for a connection of LANE_KEEP */
+	bool no_async;       /* a node knows no LOCK ... ASYNC: it is of an older version */
 
 	char name[CLIENT_NAME_MAX_BYTES + 1];
 	char prefix[LOCKER_VALUE_PREFIX_MAX_BYTES + 1];
@@ -132,7 +132,7 @@ enum locker_outcome client_new(const struct locker_client_options *options,
  * anything else, and what waits is to hold up nothing. */
 enum lane {
 	LANE_ASK,
-	LANE_KEEP,    /* extensions, releases, and the updates of held locks */
+	LANE_KEEP,    /* extensions and releases */
 	LANE_PULSE,   /* is this very node alive? */
 	LANE_WAIT,    /* one command that blocks for each connection */
 	LANE_RAW,     /* locker_ask(): one command that may block, and replies of any size */
@@ -185,7 +185,6 @@ struct request {
 	enum locker_outcome refusal; /* the last that another node may not repeat */
 	bool background;             /* counted in client->background */
 	bool on_wire;
-	bool keeps;  /* UPDATE: the extensions of a lock wait for it */
 	bool once;   /* sent twice it would do something else: not again when unsure */
 	bool anew;   /* LOCK: an earlier grant may have its value, so no repetition is IDEMPOTENT */
 	bool unsure; /* an earlier try may have taken effect */
@@ -200,9 +199,6 @@ struct request {
  * NULL: out of memory, and @done is not called. */
 struct request *request_submit(struct locker_client *c, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
-/* The same, for the UPDATE of a lock that the library holds. */
-struct request *request_update(struct locker_client *c, const struct locker_command *command,
-	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
 /* Follow a key until request_cancel(). @done: no node can be followed, or knows how. */
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context);
@@ -213,6 +209,8 @@ struct request *request_raw(
  * LOCKER_NONE if its version does not tell. */
 struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
 	request_fn done, void *context);
+/* VERB_REACH on this very connection, which is its context. */
+struct request *request_probe(struct conn *conn, request_fn done);
 /* In the background. No memory for that is no error: leases end by themselves. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token);
 /* The same, and the lease ends after @ttl_ms, however long it was. Only for a value that no other
@@ -271,7 +269,6 @@ struct conn {
 	bool hurried;    /* this node has less time to greet than usual ... */
 	bool cut_short;  /* ... and one has not done it in that time */
 	bool retired;    /* takes no new requests */
-	bool was_idle;   /* if it turns out closed, that says nothing of its node */
 	bool greeted;    /* CONN_GREETING: and has yet to tell of its threads */
 	bool direct;     /* to one thread of the node, beside an ordinary one */
 	unsigned thread; /* which serves it */
@@ -298,6 +295,8 @@ struct conn *conn_begin(struct locker_client *c, enum lane lane);
 /* Give @r to a connection; nothing is done about it before conn_flush(), so that it cannot end
  * while its owner does not know it yet. 0 or -ENOMEM. */
 int conn_dispatch(struct locker_client *c, struct request *r);
+/* The same, to this connection. */
+void conn_enqueue(struct conn *conn, struct request *r);
 /* Is there one that the next request of @lane could go to at once? */
 bool conn_is_ready(const struct locker_client *c, enum lane lane);
 /* The same for one that was on another; where that fails, so does @r. */
@@ -328,6 +327,16 @@ void conn_connected(struct conn *conn);
 void conn_greet(struct conn *conn);
 /* Bytes have come. */
 void conn_receive(struct conn *conn);
+
+/* ---- borrowing a connection for LANE_KEEP ---- */
+
+enum { BORROW_MS = 50 }; /* a new connection has this time to come up */
+
+/* Is @conn up and idle, and of a lane whose commands do not block it? */
+bool conn_can_lend(const struct conn *conn);
+/* NULL: none can. */
+struct conn *conn_find_lender(const struct locker_client *c);
+void borrow_fire(struct locker_client *c, struct timer *t);
 
 /* ---- logging in ---- */
 

@@ -221,10 +221,7 @@ static struct locker_command update_of(const struct locker_lock *l)
 static enum locker_outcome send(struct locker_lock *l, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, struct hearer *hearer)
 {
-	struct request *r =
-		command->verb == LOCKER_UPDATE
-			? request_update(l->client, command, timeout_ns, answer_ns, done, l)
-			: request_submit(l->client, command, timeout_ns, answer_ns, done, l);
+	struct request *r = request_submit(l->client, command, timeout_ns, answer_ns, done, l);
 
 	if (!r)
 		return LOCKER_MEMORY;

@@ -27,8 +27,6 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case LOCKER_RELEASE:
 	case VERB_SHORTEN:
 		return LANE_KEEP;
-	case LOCKER_UPDATE:
-		return r->keeps ? LANE_KEEP : LANE_ASK;
 	case LOCKER_LOCK:
 		if (waits(r) && !c->no_async)
 			return LANE_LINE;
@@ -279,7 +277,7 @@ static bool asks_another(const struct request *r, const struct locker_reply *rep
 	if (r->unwanted || r->node || (r->raw && r->raw->same_node))
 		return false;
 	if (said == LOCKER_LIMIT && r->conn->lane >= LANE_LINE)
-		return true;
+		return r->command.verb == LOCKER_LOCK || r->command.verb == VERB_OBSERVE;
 	if (said == LOCKER_UNKNOWN || left_votes(r, reply))
 		return !r->once;
 	return said == LOCKER_NOTREADY || said == LOCKER_NOQUORUM;

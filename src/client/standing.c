@@ -51,7 +51,7 @@ bool standing_begins(struct conn *conn, struct request *r, const struct resp_val
 {
 	bool is_lock = r->command.verb == LOCKER_LOCK;
 
-	if (!conn->standing || r->stands)
+	if (!conn->standing || r->stands || (!is_lock && r->command.verb != VERB_OBSERVE))
 		return false;
 	if (is_lock && (v->type != RESP_ARRAY || v->num != 2 ||
 			       !bytes_eq(v[1].str, bytes_str("QUEUED")) || v[2].type != RESP_INT))

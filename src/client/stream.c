@@ -18,8 +18,8 @@ enum {
 /* Nodes of older versions know no ASYNC; nothing has been done then. */
 static bool is_old_node(const struct request *r, const struct resp_value *v)
 {
-	return r->conn->lane == LANE_LINE && !r->stands && v->type == RESP_ERR &&
-	       bytes_eq(v->str, bytes_str("ERR syntax error"));
+	return r->conn->lane == LANE_LINE && r->command.verb == LOCKER_LOCK && !r->stands &&
+	       v->type == RESP_ERR && bytes_eq(v->str, bytes_str("ERR syntax error"));
 }
 
 /* The next answer in order. 0, or -EPROTO: that is none. */

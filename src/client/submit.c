@@ -38,7 +38,7 @@ static struct locker_bytes keep(uint8_t **to, struct locker_bytes from)
 	return kept;
 }
 
-/* A request as @like, with bytes of its own, on a connection. NULL: out of memory. */
+/* A request as @like, with bytes of its own, on its connection or any. NULL: out of memory. */
 static struct request *submit(struct locker_client *c, const struct request *like)
 {
 	struct locker_command k = like->command;
@@ -69,7 +69,9 @@ static struct request *submit(struct locker_client *c, const struct request *lik
 	r->command.new_value = keep(&to, k.new_value);
 	list_init(&r->link);
 	list_init(&r->standing);
-	if (conn_dispatch(c, r) == 0)
+	if (like->conn)
+		conn_enqueue(like->conn, r);
+	if (like->conn || conn_dispatch(c, r) == 0)
 		return r;
 	timer_unreserve(&c->timers);
 	free(r);
@@ -89,20 +91,6 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 	return submit(c, &like);
 }
 
-struct request *request_update(struct locker_client *c, const struct locker_command *command,
-	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
-{
-	struct request like = {.command = *command,
-		.keeps = true,
-		.done = done,
-		.context = context,
-		.answer_ns = answer_ns,
-		.wait_end_ns = c->now_ns,
-		.end_ns = later(c->now_ns, timeout_ns)};
-
-	return submit(c, &like);
-}
-
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context)
 {
@@ -117,17 +105,32 @@ struct request *request_observe(struct locker_client *c, struct locker_bytes key
 	return submit(c, &like);
 }
 
-struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
-	request_fn done, void *context)
+static struct request question_to(const struct locker_client *c, enum locker_verb verb,
+	struct node *node, request_fn done, void *context)
 {
-	struct request like = {.command.verb = verb,
+	return (struct request){.command.verb = verb,
 		.node = node,
 		.done = done,
 		.context = context,
 		.answer_ns = c->answer_ns,
 		.wait_end_ns = c->now_ns,
 		.end_ns = later(c->now_ns, c->answer_ns)};
+}
 
+struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
+	request_fn done, void *context)
+{
+	struct request like = question_to(c, verb, node, done, context);
+
+	return submit(c, &like);
+}
+
+struct request *request_probe(struct conn *conn, request_fn done)
+{
+	struct locker_client *c = conn->client;
+	struct request like = question_to(c, VERB_REACH, &c->nodes[conn->node], done, conn);
+
+	like.conn = conn;
 	return submit(c, &like);
 }
 

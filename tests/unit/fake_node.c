@@ -130,7 +130,7 @@ static bool fake_read(struct fake_node *n, size_t i)
 static void fake_step(struct fake_node *n)
 {
 	int on = 1;
-	int fd = n->listen_fd >= 0 ? accept(n->listen_fd, NULL, NULL) : -1;
+	int fd = n->listen_fd >= 0 && !n->crowded ? accept(n->listen_fd, NULL, NULL) : -1;
 
 	if (fd >= 0) {
 		(void)!setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);

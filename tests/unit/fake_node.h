@@ -17,6 +17,7 @@ struct fake_node {
 	int port;
 	const char *greeting;    /* raw, instead of the usual */
 	const char *shardinfo;   /* raw; NULL: a node that does not know it */
+	bool crowded;            /* accepts no new connection, and serves the old ones */
 	bool silent;             /* reads nothing */
 	struct tls_context *tls; /* NULL: speaks none */
 	struct {

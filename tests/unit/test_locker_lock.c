@@ -611,35 +611,6 @@ static void test_lock_released_where_a_node_does_not_greet(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
 }
 
-static void test_lock_is_extended_without_a_new_connection(void **state)
-{
-	acquire();
-	world_pass(&world, 300);
-	(void)world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
-	assert_int_equal(world.nodes[0].n_conns, 1);
-}
-
-/* Danger: waiters sit out the lease, and the extensions of other locks wait behind the release. */
-static void test_lock_is_released_without_a_new_connection(void **state)
-{
-	acquire();
-	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
-	(void)world_expect(&world, 0, "RELEASE k v TOKEN 7");
-	assert_int_equal(world.nodes[0].n_conns, 1);
-}
-
-/* Danger: the node is left although it is well, and may be the only one. */
-static void test_lock_dials_again_where_the_idle_connection_was_closed(void **state)
-{
-	acquire();
-	world.nodes[0].silent = true;
-	world_pass(&world, 300);
-	world_settle(&world);
-	fake_hang_up(&world.nodes[0]);
-	world.nodes[0].silent = false;
-	(void)world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
-}
-
 /* Danger: each living node is left before its greeting, and only the dead one gets the time. */
 static void test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly(void **state)
 {
@@ -796,9 +767,6 @@ int main(void)
 		TEST(test_lock_with_a_shared_value_is_asked_for_once),
 		TEST(test_lock_leaves_an_idle_loop_alone),
 		TEST(test_lock_patience_grows_when_all_nodes_are_slow),
-		TEST(test_lock_is_extended_without_a_new_connection),
-		TEST(test_lock_is_released_without_a_new_connection),
-		TEST(test_lock_dials_again_where_the_idle_connection_was_closed),
 		TEST(test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly),
 		TEST(test_lock_kept_where_one_node_hangs_and_the_other_greets_slowly),
 		TEST(test_lock_misuse),

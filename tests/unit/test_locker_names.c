@@ -195,8 +195,7 @@ static void test_one_name_is_dialled_anew_where_the_idle_connection_hangs(void *
 	world.nodes[0].silent = true;
 	assert_int_equal(locker_submit(world.client, &release, heard_fn, &heard), LOCKER_OK);
 	world_settle(&world);
-	world_pass(&world, world.client->connect_ns / NS_PER_MS);
-	world_settle(&world);
+	assert_int_equal(world.nodes[0].n_conns, 2);
 	world.nodes[0].silent = false;
 	heard.calls = 0;
 	world_answer(&world, world_expect(&world, 0, "RELEASE k v"), RELEASED);

@@ -228,38 +228,6 @@ static void test_update_waits_for_an_extension(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
 }
 
-/* Danger: the update waits for a handshake, and no extension goes out meanwhile. */
-static void test_update_after_an_extension_needs_no_new_connection(void **state)
-{
-	world_pass(&world, 300);
-	exchange("EXTEND k v 900 TOKEN 7", GRANT("7", "899"));
-	assert_int_equal(update("w", "UPDATE k v w TOKEN 7", GRANT("7", "899")), LOCKER_OK);
-	assert_int_equal(world.nodes[0].n_conns, 1);
-}
-
-static void test_update_before_an_extension_needs_no_new_connection(void **state)
-{
-	assert_int_equal(update("w", "UPDATE k v w TOKEN 7", GRANT("7", "899")), LOCKER_OK);
-	world_pass(&world, 300);
-	exchange("EXTEND k w 900 TOKEN 7", GRANT("7", "899"));
-	assert_int_equal(world.nodes[0].n_conns, 1);
-}
-
-/* Danger: a slow command of the program holds up the update, and with it the extensions. */
-static void test_update_does_not_wait_behind_other_commands(void **state)
-{
-	struct locker_command read = {.verb = LOCKER_READ, .key = locker_text("other")};
-	struct heard of_read = {0};
-
-	assert_int_equal(locker_submit(world.client, &read, heard_fn, &of_read), LOCKER_OK);
-	struct fake_command *slow = world_expect(&world, 0, "READ other");
-	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
-	int fd = world_expect(&world, 0, "UPDATE k v w TOKEN 7")->fd;
-	world_answer(&world, slow, "_\r\n");
-	assert_int_equal(world_await(&world, &of_read), LOCKER_NONE);
-	assert_int_not_equal(fd, slow->fd);
-}
-
 static void test_update_misuse(void **state)
 {
 	static const char large[LOCKER_VALUE_MAX_BYTES + 1];
@@ -288,9 +256,6 @@ int main(void)
 		TEST(test_update_leaves_time_to_extend),
 		TEST(test_update_takes_extensions_along_from_a_node_that_hangs),
 		TEST(test_update_waits_for_an_extension),
-		TEST(test_update_after_an_extension_needs_no_new_connection),
-		TEST(test_update_before_an_extension_needs_no_new_connection),
-		TEST(test_update_does_not_wait_behind_other_commands),
 		TEST(test_update_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_update", tests, NULL, NULL);
