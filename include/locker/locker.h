@@ -133,7 +133,9 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * reached, or stops answering, they go the ordinary way.
  *
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
- * borrow one that is idle. */
+ * borrow one that is idle. If their answer is late there, it is closed, also for commands that have
+ * come since. A node at --max-clients may let a client with an empty name connect, and refuse its
+ * commands: that one borrows nothing. */
 
 struct locker_client;
 

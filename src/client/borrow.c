@@ -20,8 +20,11 @@ static void probe_answered(
 	struct conn *stalled = find_stalled(c);
 	if (!stalled || !conn_can_lend(lender) || reply->outcome == LOCKER_NOQUORUM)
 		return;
-	while (!list_empty(&stalled->queued)) {
-		struct request *r = container_of(stalled->queued.next, struct request, link);
+	for (struct list *l = stalled->queued.next; l != &stalled->queued;) {
+		struct request *r = container_of(l, struct request, link);
+		l = l->next;
+		if (r->attempts > 0 && lender->node != stalled->node)
+			continue; /* not back to a node that has failed it */
 		request_take_off(r);
 		conn_enqueue(lender, r);
 	}

@@ -317,7 +317,8 @@ static void dispatch_later(struct locker_client *c, struct request *r)
 	timer_set(&c->timers, &r->conn->timer, c->now_ns + REST_MS * NS_PER_MS);
 }
 
-/* No node takes a new connection. One may still serve those that it has. */
+/* No node takes a new connection. One may still serve those that it has. But these may be dead, so
+ * a request does not wait long there. */
 static void give_up(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
@@ -331,6 +332,8 @@ static void give_up(struct conn *conn)
 	while (!list_empty(&requests)) {
 		struct request *r = take_first(&requests);
 
+		if (lender && r->answer_ns > HASTE_MS * NS_PER_MS)
+			r->answer_ns = HASTE_MS * NS_PER_MS;
 		if (lender)
 			conn_enqueue(lender, r);
 		else if (request_waits_on(c, r))

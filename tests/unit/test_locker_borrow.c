@@ -1,4 +1,4 @@
-/* Node 0 serves the connection that took a lock, but no new one. Node 1 is down. Danger: the lock
+/* Node 0 serves the connection that took a lock, but no new one. Node 1 is full. Danger: the lock
  * is lost, or stays held, beside a connection that works. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,7 +22,7 @@ static int setup(void **state)
 		.key = locker_text("k"), .ttl_ms = TTL_MS, .extend = true};
 
 	world_open(&world, (struct locker_client_options){0});
-	fake_refuse(&world.nodes[1]);
+	world.nodes[1].greeting = too_many;
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
 	return 0;
 }
@@ -112,6 +112,36 @@ static void connection_to_a_node_without_quorum_is_not_borrowed(void **state)
 	assert_int_not_equal(serve("RELEASE", RELEASED), fd);
 }
 
+/* Danger: node 0 refuses twice, and node 1 is never asked. */
+static void request_does_not_go_back_to_the_node_that_has_refused_it(void **state)
+{
+	(void)acquire(0);
+	world.nodes[1].greeting = NULL;
+	world.nodes[1].crowded = true;
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	(void)serve("RELEASE", "-NOQUORUM x\r\n");
+	pass(BORROW_MS);
+	world.nodes[1].crowded = false;
+	(void)world_expect_start(&world, 1, "RELEASE");
+}
+
+/* Danger: a dead connection takes the time in which a node would take a new one again. */
+static void connection_that_was_not_probed_gets_a_second(void **state)
+{
+	struct locker_command release = {
+		.verb = LOCKER_RELEASE, .key = locker_text("k"), .value = locker_text("v")};
+	struct locker_command read = {.verb = LOCKER_READ, .key = release.key};
+
+	assert_int_equal(locker_submit(world.client, &read, heard_fn, &heard), LOCKER_OK);
+	(void)serve("READ", "_\r\n");
+	world.nodes[0].greeting = too_many;
+	assert_int_equal(locker_submit(world.client, &release, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect(&world, 0, "RELEASE k v");
+	world.nodes[1].greeting = NULL;
+	pass(1000);
+	(void)world_expect(&world, 1, "RELEASE k v");
+}
+
 /* Danger: where clients wait in line, the OK is taken for the beginning of a wait. */
 static void shortening_ends_on_the_connection_of_waiters(void **state)
 {
@@ -131,6 +161,8 @@ int main(void)
 		TEST(one_connection_serves_all_at_a_node_that_takes_no_more),
 		TEST(busy_connection_is_borrowed_once_it_is_idle),
 		TEST(connection_to_a_node_without_quorum_is_not_borrowed),
+		TEST(request_does_not_go_back_to_the_node_that_has_refused_it),
+		TEST(connection_that_was_not_probed_gets_a_second),
 		TEST(shortening_ends_on_the_connection_of_waiters),
 	};
 	return cmocka_run_group_tests_name("locker_borrow", tests, NULL, NULL);
