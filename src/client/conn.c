@@ -317,8 +317,8 @@ static void dispatch_later(struct locker_client *c, struct request *r)
 	timer_set(&c->timers, &r->conn->timer, c->now_ns + REST_MS * NS_PER_MS);
 }
 
-/* No node takes a new connection. One may still serve those that it has. But these may be dead, so
- * a request does not wait long there. */
+/* No node takes a new connection. One may still serve those that it has, even a node that has
+ * failed the request before. But these may be dead, so a request does not wait long there. */
 static void give_up(struct conn *conn)
 {
 	struct locker_client *c = conn->client;

@@ -152,6 +152,43 @@ static void shortening_ends_on_the_connection_of_waiters(void **state)
 	assert_int_equal(world.client->background, 0);
 }
 
+/* Returns the outcome of a release that borrows the connection of waiters, and gets @error. */
+static enum locker_outcome release_among_waiters(const char *error)
+{
+	int fd = acquire(TTL_MS);
+	heard.calls = 0;
+	release_in_a_crowd();
+	assert_int_equal(serve("RELEASE", error), fd);
+	assert_int_equal(heard.calls, 1);
+	return heard.reply.outcome;
+}
+
+/* Danger: the client leaves the only connection that works. */
+static void limit_of_a_release_is_no_full_queue(void **state)
+{
+	assert_int_equal(release_among_waiters("-LIMIT x\r\n"), LOCKER_LIMIT);
+}
+
+/* Danger: from now on each waiter takes a connection of its own. */
+static void syntax_error_of_a_release_is_no_sign_of_an_old_node(void **state)
+{
+	assert_int_equal(release_among_waiters("-ERR syntax error\r\n"), LOCKER_REFUSED);
+	assert_false(world.client->no_async);
+}
+
+/* Danger: a node lacks its quorum for a moment, and the lock stays held to the end of its lease. */
+static void request_goes_back_if_no_node_takes_a_connection(void **state)
+{
+	int fd = acquire(0);
+	heard.calls = 0;
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	const struct fake_command *first = world_expect_start(&world, 0, "RELEASE");
+	world.nodes[0].greeting = too_many;
+	world_answer(&world, first, "-NOQUORUM x\r\n");
+	assert_int_equal(serve("RELEASE", RELEASED), fd);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -164,6 +201,9 @@ int main(void)
 		TEST(request_does_not_go_back_to_the_node_that_has_refused_it),
 		TEST(connection_that_was_not_probed_gets_a_second),
 		TEST(shortening_ends_on_the_connection_of_waiters),
+		TEST(limit_of_a_release_is_no_full_queue),
+		TEST(syntax_error_of_a_release_is_no_sign_of_an_old_node),
+		TEST(request_goes_back_if_no_node_takes_a_connection),
 	};
 	return cmocka_run_group_tests_name("locker_borrow", tests, NULL, NULL);
 }
