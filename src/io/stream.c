@@ -239,7 +239,6 @@ bool stream_send(struct io *io, struct conn *c)
 
 void stream_sent(struct io *io, struct conn *c, int32_t res)
 {
-	conn_todo(io, c);
 	if (res > 0) {
 		stat_add(&io->stats.send_bytes, (uint64_t)res);
 		c->sent_bytes += (size_t)res;
@@ -262,6 +261,10 @@ void stream_sent(struct io *io, struct conn *c, int32_t res)
 		else
 			conn_close(io, c, false);
 	}
+	/* Not always: that would also send what the handler writes later in this loop and holds
+	 * back for a fuller packet. */
+	if (c->state != CONN_OPEN || c->output_ending || c->link.unheard || conn_has_output(c))
+		conn_todo(io, c);
 	if (c->state == CONN_FLUSHING && !conn_has_output(c))
 		conn_over(io, c);
 }

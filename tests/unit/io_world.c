@@ -110,6 +110,12 @@ static ssize_t on_data(void *self, struct link *link, const uint8_t *data, size_
 		return echo(s, link, data, len - len % FRAME_BYTES);
 	case ECHO_SLOWLY:
 		return echo_slowly(s, v, data, len);
+	case ECHO_AND_MORE:
+		list_move_tail(&s->resting, &v->resting);
+		return echo(s, link, data, len);
+	case ECHO_AND_END:
+		env_of(s)->ops->end_output(env_of(s), link);
+		return echo(s, link, data, len);
 	case HOLD:
 		if (atomic_load(&s->mail_seen) > 0)
 			return echo(s, link, data, len);
@@ -162,6 +168,15 @@ static void resume_resting(struct server *s)
 	}
 }
 
+static void write_more(struct server *s)
+{
+	struct visitor *v = container_of(s->resting.next, struct visitor, resting);
+	if (v->link->out.len + v->link->in_flight_bytes > 0)
+		return;
+	list_remove(&v->resting);
+	(void)buf_append(&v->link->out, "!", 1);
+}
+
 static void work(void *self)
 {
 	struct server *s = self;
@@ -175,6 +190,8 @@ static void work(void *self)
 	}
 	if (s->mode == ECHO_SLOWLY)
 		resume_resting(s);
+	if (s->mode == ECHO_AND_MORE && !list_empty(&s->resting))
+		write_more(s);
 	if (atomic_load(&s->mail) == atomic_load(&s->mail_seen))
 		return;
 	atomic_store(&s->mail_seen, atomic_load(&s->mail));

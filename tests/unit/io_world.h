@@ -29,14 +29,16 @@ enum {
 
 enum mode {
 	ECHO,
-	ECHO_FRAMES, /* uses whole frames only */
-	ECHO_SLOWLY, /* a frame at a time, paused after each and resumed from work() */
-	HOLD,        /* pauses at the first byte until told by mail */
-	HOARD,       /* uses nothing, ever */
-	TAGGED,      /* all bytes of a stream must be the same */
-	CUT,         /* closes without flush after some bytes */
-	LAST_WORDS,  /* answers a lot and closes with flush */
-	REFUSE,      /* says so in open() */
+	ECHO_FRAMES,   /* uses whole frames only */
+	ECHO_SLOWLY,   /* a frame at a time, paused after each and resumed from work() */
+	ECHO_AND_MORE, /* when an echo has left, writes "!" and does not ask to send it */
+	ECHO_AND_END,  /* ends its output behind the echo */
+	HOLD,          /* pauses at the first byte until told by mail */
+	HOARD,         /* uses nothing, ever */
+	TAGGED,        /* all bytes of a stream must be the same */
+	CUT,           /* closes without flush after some bytes */
+	LAST_WORDS,    /* answers a lot and closes with flush */
+	REFUSE,        /* says so in open() */
 };
 
 struct visitor {

@@ -56,6 +56,40 @@ static void test_io_resends_the_rest_with_tiny_socket_buffers(void **state)
 	server_end(s);
 }
 
+/* A shard holds answers back for a fuller packet, also in the loop in which a send completes. */
+static void test_io_completed_send_takes_no_held_output_along(void **state)
+{
+	(void)state;
+	uint8_t rest[2];
+	struct server *s = server_new(ECHO_AND_MORE);
+	int fd = client_new(s);
+	pump(fd, 0, 1, 1);
+	for (unsigned loop = 1; loop <= 2; loop++) {
+		atomic_fetch_add(&s->mail, 1);
+		wake(s);
+		wait_for_count(&s->mail_seen, loop);
+	}
+	assert_int_equal(io_stats(atomic_load(&s->io))->sends, 1);
+	assert_int_equal(shutdown(fd, SHUT_WR), 0);
+	assert_int_equal(read_to_end(fd, rest, sizeof rest), 1);
+	assert_int_equal(rest[0], '!');
+	(void)close(fd);
+	server_end(s);
+}
+
+static void test_io_ends_its_output_after_the_last_send(void **state)
+{
+	(void)state;
+	uint8_t byte;
+	struct server *s = server_new(ECHO_AND_END);
+	int fd = client_new(s);
+	pump(fd, 0, 1, 1);
+	assert_true(wait_for(fd, POLLIN));
+	assert_int_equal(read(fd, &byte, 1), 0);
+	(void)close(fd);
+	server_end(s);
+}
+
 static void test_io_serves_many_connections(void **state)
 {
 	(void)state;
@@ -587,6 +621,8 @@ static int run_all(const char *name)
 		cmocka_unit_test(test_io_joins_fragments_of_one_byte),
 		cmocka_unit_test(test_io_carries_200_kb_both_ways),
 		cmocka_unit_test(test_io_resends_the_rest_with_tiny_socket_buffers),
+		cmocka_unit_test(test_io_completed_send_takes_no_held_output_along),
+		cmocka_unit_test(test_io_ends_its_output_after_the_last_send),
 		cmocka_unit_test(test_io_serves_many_connections),
 		cmocka_unit_test(test_io_survives_a_storm_on_four_buffers),
 		cmocka_unit_test(test_io_spins_and_still_serves),
