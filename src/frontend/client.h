@@ -45,7 +45,6 @@ enum {
 	AHEAD_MAX = ENGINE_PREFETCH_MAX, /* requests parsed before the first of them runs */
 	FAIR_UNFINISHED = 64,            /* of one connection, while half of all calls are in use */
 	SLOT_ROOM_BYTES = 112,           /* the answer to LOCK fits */
-	CORK_MAX_US = 200,               /* answers wait no longer for those of other threads */
 	PENDING_MAX = 16384,             /* replies of one connection not yet in its output */
 	WAITS_MAX = 1024,                /* of one connection: LOCK WAIT, WAITFOR, WAITRELEASE */
 	LINES_MAX = 16384,               /* of one connection: LOCK WAIT ASYNC */
@@ -132,7 +131,8 @@ struct client_conn {
 	uint32_t waits, lines, observers;
 	uint32_t away;        /* commands that another thread answers at once */
 	struct list corked;   /* clients.corked: its output waits for those answers, ... */
-	uint64_t corked_mclk; /* ... since then */
+	uint64_t corked_mclk; /* ... since then, ... */
+	uint32_t corked_tail; /* ... but only for the slots before this one */
 	size_t held_bytes;    /* in slots */
 	uint64_t opened_mclk, active_mclk, partial_mclk;
 	uint64_t heard_mclk;  /* input has come then, or later */
@@ -209,6 +209,7 @@ struct clients {
 	struct list conns, ready, slow, partial;
 	struct list corked;    /* reply_ring.c: the longest here first */
 	struct list strangers; /* login.c: likewise */
+	uint32_t away; /* sum of client_conn.away, with the commands of closed connections */
 	uint64_t denied[DENIALS];
 	struct audit audits[AUDITS_MAX];
 	char label[CLIENT_NAME_MAX_BYTES];

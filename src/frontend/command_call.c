@@ -348,8 +348,11 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	call->token = options.token;
 	call->waits = waits;
 	conn->waits += waits;
-	call->away = shard != s->cfg.index && !waits;
-	conn->away += call->away;
+	if (shard != s->cfg.index && !waits) {
+		call->away = true;
+		conn->away++;
+		rq->c->away++;
+	}
 	if (!at_once)
 		op_launch(s, call, ev);
 	return RUN_PENDING;
@@ -516,6 +519,7 @@ void call_finish(struct shard *s, struct call *call, const struct result *r)
 	struct call was = *call;
 	call_free(s->clients, call);
 	times_count(&s->times, r, was.waits || was.async);
+	s->clients->away -= was.away;
 	if (conn == NULL)
 		return;
 	if (was.async) {

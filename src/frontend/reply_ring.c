@@ -266,19 +266,41 @@ void reply_close(struct shard *s, struct client_conn *conn, uint32_t n, struct b
 
 /* ---- sending ---- */
 
+enum { CORK_MIN_NS = 200000, CORK_NS_PER_COMMAND = 20000, CORK_MAX_NS = 2000000 };
+
+/* Hold the output back for the commands that have come by the end of this loop. Later commands do
+ * not count, for a steady stream always has some under way. False: the output is to go now. */
+static bool cork(struct shard *s, struct client_conn *conn)
+{
+	if (conn->link->dirty)
+		return false;
+	if (list_empty(&conn->corked)) {
+		conn->corked_mclk = s->now.mclk;
+		list_add_tail(&s->clients->corked, &conn->corked);
+	}
+	if (conn->corked_mclk == s->now.mclk)
+		conn->corked_tail = conn->tail;
+	return (int32_t)(conn->corked_tail - conn->head) > 0;
+}
+
 /* A packet costs more than the operations in it. Where half of the requests of a connection are for
  * another thread, its answers would leave in two. */
 void reply_send(struct shard *s, struct client_conn *conn)
 {
 	if (conn->link->out.len == 0)
 		return;
-	if (conn->away == 0) {
+	if (conn->away == 0 || !cork(s, conn)) {
 		list_remove(&conn->corked);
 		env_dirty(s->env, conn->link);
-	} else if (list_empty(&conn->corked)) {
-		conn->corked_mclk = s->now.mclk;
-		list_add_tail(&s->clients->corked, &conn->corked);
 	}
+}
+
+/* How long ready answers wait at most. The more commands are at other threads, the longer these
+ * take to get through their mail. */
+static uint64_t cork_ns(const struct clients *c)
+{
+	uint64_t ns = (uint64_t)c->away * CORK_NS_PER_COMMAND;
+	return ns < CORK_MIN_NS ? CORK_MIN_NS : ns > CORK_MAX_NS ? CORK_MAX_NS : ns;
 }
 
 uint64_t replies_wait_ns(const struct shard *s)
@@ -288,7 +310,7 @@ uint64_t replies_wait_ns(const struct shard *s)
 		return UINT64_MAX;
 	const struct client_conn *conn =
 		container_of(corked->next, const struct client_conn, corked);
-	uint64_t due = conn->corked_mclk + (uint64_t)CORK_MAX_US * 1000;
+	uint64_t due = conn->corked_mclk + cork_ns(s->clients);
 	return due > s->now.mclk ? due - s->now.mclk : 0;
 }
 

@@ -142,6 +142,7 @@ unit_tests = [
     ['peers_config', files('test_peers_config.c') + peers_world, [wire_dep, base_dep]],
     ['client', files('test_client.c'), [client_world, shard_dep]],
     ['client_commands', files('test_client_commands.c'), [client_world, shard_dep]],
+    ['client_cork', files('test_client_cork.c'), [client_world, shard_dep]],
     ['client_log', files('test_client_log.c'), [client_world, shard_dep]],
     ['client_questions', files('test_client_questions.c'), [client_world, shard_dep]],
     ['client_rights', files('test_client_rights.c'), [client_world, shard_dep]],
