@@ -15,6 +15,8 @@ TTL_MS = 600000  # no lease ends by itself while it is measured, ...
 # ... but for those of SET, which nobody releases: a server soon works in memory that it had before.
 # What fresh memory costs is a matter of the machine, and over once a server has been up for a while.
 SET_TTL_MS = 500
+CONNECTIONS = {"one": 50, "three": 64}
+DEPTHS = {"one": [1, 16, 64], "three": [1, 16]}
 
 
 class Contender:
@@ -51,9 +53,9 @@ class Contender:
             servers.stop(nodes)
 
 
-def start_lockers(n, core, io="auto", tls=False, program=servers.LOCKERD):
+def start_lockers(n, core, io="auto", tls=False, program=servers.LOCKERD, threads=1):
     return servers.start_lockers(n, core=core, tls=tls, program=program, options=[
-        "--max-leases", 16000000, "--max-lease", TTL_MS, "--io", io])
+        "--max-leases", 16000000, "--max-lease", TTL_MS, "--io", io, "--threads", threads])
 
 
 def start_lockers_on_epoll(n, core):

@@ -9,10 +9,11 @@ import subprocess
 import time
 
 import builds
+import duels
 import rivals
 import servers
 
-Result = collections.namedtuple("Result", "taking_part remarks loads figures memory percentiles")
+Result = collections.namedtuple("Result", "taking_part remarks loads figures memory percentiles duels")
 
 OPERATION = {"one": "SET key value NX PX", "three": "lock and release"}
 HEADINGS = {
@@ -127,6 +128,17 @@ def twins(result, group, depths):
     return lines
 
 
+def tails(result: Result, group: str) -> list[str]:
+    """locker's p99 against that of the server without work, at each rate that both were offered."""
+    names = ("locker1", "floor1") if group == "one" else ("locker3", "floor3")
+    rows = []
+    for rate in result.loads[group]:
+        own, floor = (median(result, name, "rate", rate, "p99") for name in names)
+        if own and floor:
+            rows.append(f"| {rate} | {own / floor:.2f} |")
+    return ["", "p99, locker divided by no work:", "", "| offered/s | ratio |", "| ---: | ---: |", *rows] if rows else []
+
+
 def processor():
     with open("/proc/cpuinfo", encoding="ascii", errors="replace") as info:
         names = [line.split(":", 1)[1].strip() for line in info if line.startswith("model name")]
@@ -158,10 +170,11 @@ def write(args, result, busy_before, stolen, seconds):
                          and any(c.name == name and c.group == group for c in result.taking_part)})
         lines += ["", f"## {heading}", "", "As fast as answers come; latency of the lock:", "",
                   *table(result, group, "depth", depths, "in flight per connection"),
-                  *ratios(result, group, depths), *twins(result, group, depths), "",
+                  *ratios(result, group, depths), *duels.table(result.duels, group),
+                  *twins(result, group, depths), "",
                   "As many a second as offered, at fixed times; latency of the lock from then on:",
                   "",
-                  *table(result, group, "rate", result.loads[group], "offered/s")]
+                  *table(result, group, "rate", result.loads[group], "offered/s"), *tails(result, group)]
     if result.memory:
         lines += ["", "## Memory", "", "By how much a server's resident memory grew for one more "
                   "lease, with a key and a value of 16 bytes each, garbage included:",

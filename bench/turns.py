@@ -11,21 +11,17 @@ The servers share processor 0, the loads processor 1. Turns say nothing about la
 from __future__ import annotations
 
 import argparse
-import contextlib
+import functools
 import importlib
-import json
 import os
-import signal
-import statistics
-import subprocess
 import sys
-import time
 from typing import Any
+
+import alternate
 
 contenders: Any = importlib.import_module("contenders")  # these have no types
 rivals: Any = importlib.import_module("rivals")
 servers: Any = importlib.import_module("servers")
-TURN_SECONDS = 0.05
 BUILDS_MAX = 8  # a stopped load must not seem to hang
 
 
@@ -59,67 +55,19 @@ def start_servers(build: str, nodes: int) -> Any:
     return contenders.start_lockers(nodes, 0, program=servers.LOCKERD if build == "this" else os.path.abspath(build))
 
 
-def start_load(args: argparse.Namespace, nodes: Any) -> subprocess.Popen[bytes]:
-    """Times are stretched, so that a server holds as many leases as alone, and ends them in its own turn."""
-    stretch = len(args.builds)
-    ttl_ms = contenders.SET_TTL_MS * stretch if args.workload == "set" else contenders.TTL_MS
-    return subprocess.Popen(servers.on_core(1, [
-        servers.LOCKER_BENCH, "--json", "--quiet", "--workload", args.workload, *servers.reach(nodes),
-        "--cpu-of", ",".join(str(node.process.pid) for node in nodes), "--ttl", ttl_ms,
-        "--seconds", args.seconds * stretch, "--warmup", min(1, args.seconds) * stretch,
-        "--connections", args.connections, "--pipeline", args.pipeline,
-        *([] if args.keys is None else ["--keys", args.keys])]), stdout=subprocess.PIPE)
-
-
-def take_turns(loads: list[subprocess.Popen[bytes]]) -> None:
-    """Until all loads have ended."""
-    begun, turn = time.monotonic(), 0
-    while any(load.poll() is None for load in loads):
-        for i, load in enumerate(loads):
-            load.send_signal(signal.SIGCONT if i == turn % len(loads) else signal.SIGSTOP)
-        turn += 1
-        time.sleep(max(0, begun + turn * TURN_SECONDS - time.monotonic()))
-
-
-def cpu_us(build: str, load: subprocess.Popen[bytes]) -> float:
-    output = load.communicate()[0]
-    if load.returncode != 0:
-        sys.exit(f"turns: the load of {build} ended with {load.returncode}")
-    result = json.loads(output)
-    if result["errors"] or not result["answers"]:
-        sys.exit(f"turns: {build} gave {result['answers']} answers, with these errors: {result['errors']}")
-    return float(result["server_cpu_us"])
-
-
-def measure(args: argparse.Namespace) -> list[float]:
-    """One round: the CPU time of each build for an answer."""
-    with contextlib.ExitStack() as running:
-        clusters, loads = [], []
-        for build in args.builds:
-            clusters.append(start_servers(build, args.nodes))
-            running.callback(servers.stop, clusters[-1])
-        for nodes in clusters:
-            loads.append(running.enter_context(start_load(args, nodes)))
-            running.callback(loads[-1].kill)  # no other signal ends a stopped one
-        take_turns(loads)
-        figures = [cpu_us(build, load) for build, load in zip(args.builds, loads)]
-    return figures
-
-
-def with_range(values: list[float]) -> str:
-    return f"{statistics.median(values):.3f} ({min(values):.3f} to {max(values):.3f})"
-
-
 def main() -> None:
     args = parse()
     servers.prepare()
+    sides = [alternate.Side(build, functools.partial(start_servers, build, args.nodes)) for build in args.builds]
+    load = alternate.Load(args.workload, args.connections, args.pipeline, args.seconds, "1", args.keys)
     rounds = []
     for number in range(args.rounds):
         servers.progress(f"round {number + 1} of {args.rounds}")
-        rounds.append(measure(args))
+        rounds.append(alternate.measure(sides, load))
     print("| build | CPU µs/answer | divided by the first |\n| --- | ---: | ---: |")
     for i, build in enumerate(args.builds):
-        print(f"| {build} | {with_range([us[i] for us in rounds])} | {with_range([us[i] / us[0] for us in rounds])} |")
+        print(f"| {build} | {alternate.with_range([us[i] for us in rounds])} | "
+              f"{alternate.with_range([us[i] / us[0] for us in rounds])} |")
 
 
 if __name__ == "__main__":

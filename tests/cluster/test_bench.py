@@ -1,5 +1,6 @@
 """locker-bench against one node: every workload runs, counts right, and ends as it says."""
 import hashlib
+import importlib
 import json
 import os
 import signal
@@ -7,10 +8,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 from harness import Cluster, eventually, main
 
 LOCKER_BENCH = os.environ.get("LOCKER_BENCH", "build/bench/locker-bench")
+BENCH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../bench")
 SHORT = ("--warmup", 0, "--seconds", 0.1, "--connections", 4)
 
 
@@ -161,7 +164,7 @@ class Login(unittest.TestCase):
 @unittest.skipUnless({0, 1} <= os.sched_getaffinity(0), "needs processors 0 and 1")
 class Turns(unittest.TestCase):
     def turns(self, *words: str) -> "subprocess.CompletedProcess[str]":
-        script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../bench/turns.py")
+        script = os.path.join(BENCH, "turns.py")
         build = os.path.dirname(os.path.dirname(os.path.abspath(LOCKER_BENCH)))
         return subprocess.run([sys.executable, script, "--rounds", "1", "--seconds", "1", "--connections", "2", *words],
                               env={**os.environ, "LOCKER_BUILD": build}, capture_output=True, text=True, timeout=120,
@@ -174,6 +177,21 @@ class Turns(unittest.TestCase):
                          for row in done.stdout.splitlines()[2:])
         self.assertEqual(first[1], 1)
         self.assertAlmostEqual(second[1], second[0] / first[0], delta=0.002)
+
+    def test_compare_divides_ours_by_theirs_whichever_begins(self) -> None:
+        with mock.patch.object(sys, "path", [BENCH, *sys.path]):
+            duels = importlib.import_module("duels")
+        taking_part = [c for c in duels.contenders.CONTENDERS if c.name in ("locker1", "floor1", "floor3")]
+        planned = list(duels.plan(taking_part, 1, "0", "1"))
+        cpu_us = {"locker": 3, "no work": 2, "locker with two threads": 5, "locker with one thread": 4}
+        with mock.patch.object(duels.alternate, "measure", lambda sides, _: [cpu_us[side.name] for side in sides]):
+            for duel in planned[1:-1] * 2:  # the others have failed in each round
+                duel.measure()
+        self.assertEqual(duels.table(planned, "one")[5:], [
+            "| locker | no work | 16 | 1 | 1.500 (1.500 to 1.500) |",
+            "| locker | no work | 64 | 1 | 1.500 (1.500 to 1.500) |",
+            "| locker with two threads | locker with one thread | 16 | 0,1 | 1.250 (1.250 to 1.250) |"])
+        self.assertEqual(duels.table(planned, "three"), [])
 
     def test_a_missing_build_is_named(self) -> None:
         done = self.turns("this", "no/lockerd")
