@@ -12,12 +12,12 @@ import time
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 TABLE = os.path.join(HERE, "mutants.txt")
-OTHER_TABLES = [os.path.join(HERE, folder, "mutants.txt") for folder in ("place", "unit")]
+OTHER_TABLES = [os.path.join(HERE, table)
+                for table in ("place/mutants.txt", "place/mutants_five.txt", "unit/mutants.txt")]
 RULES = os.path.join(HERE, "mutant.h")
 BUILD = os.path.join(ROOT, "build-torture")
 EVENTS = 20000
-# Found within a few seeds: those that placed faults do not find (place/mutants.txt), and a few that show
-# that the judges of the random runs are awake.
+# Found within a few seeds: they show that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
 FEW_RUNS = 200
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
