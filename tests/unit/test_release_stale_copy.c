@@ -61,6 +61,19 @@ static void stale_copy_is_no_release(void **state)
 	}
 }
 
+/* By the time of the last answer the request is older than the lock was in the first. */
+static void slow_master_makes_the_later_lock_no_younger(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	lock_again(f, 1, "me");
+	fixture_run_ms(f, 5);
+	f->way_ms[1][3] = 30;
+	assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "me")), OUT_UNKNOWN);
+	f->way_ms[1][3] = 0;
+	assert_repetition_releases(f);
+}
+
 /* A new configuration puts the release off, and it goes on with a PREPARE. */
 static void release_that_was_put_off_finds_the_later_lock(void **state)
 {
@@ -191,6 +204,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stale_copy_is_no_release),
+		cmocka_unit_test(slow_master_makes_the_later_lock_no_younger),
 		cmocka_unit_test(release_that_was_put_off_finds_the_later_lock),
 		cmocka_unit_test(promise_may_be_the_later_lock),
 		cmocka_unit_test(stale_copy_is_no_update),

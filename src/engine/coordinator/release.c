@@ -309,7 +309,7 @@ void release_voided(struct engine *e, struct op *op)
  *
  * A lock that is younger than the request is the next holder's, who may use the same value. UNKNOWN
  * would make the client repeat its release, and take that lock. */
-static unsigned count_later_locks(const struct engine *e, const struct op *op)
+static unsigned count_later_locks(const struct engine *e, struct op *op)
 {
 	bool prepared = op->goal == GOAL_RELEASE;
 	if (op->told == 0 || prepared || op->kind == OP_LAG)
@@ -317,10 +317,12 @@ static unsigned count_later_locks(const struct engine *e, const struct op *op)
 	unsigned n = 0;
 	uint64_t request_age_ns = more_drift(e, e->now.slow_ns - op->asked_slow_ns);
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
-		const struct answer *a = &op->answers[i];
-		n += op->verdicts[i] == VERDICT_ACK && a->uid.n > op->uid.n &&
-		     a->held_ns > request_age_ns &&
-		     release_is_of(e, op, a->uid.n, answer_value(e, a));
+		struct answer *a = &op->answers[i];
+		if (op->verdicts[i] != VERDICT_ACK || a->uid.n <= op->uid.n ||
+			a->held_ns <= request_age_ns)
+			continue;
+		a->held_ns = UINT64_MAX; /* it stays older, however long other answers take */
+		n += release_is_of(e, op, a->uid.n, answer_value(e, a));
 	}
 	return n;
 }

@@ -181,7 +181,7 @@ void round_self(struct engine *e, struct op *op, const struct msg *m, uint64_t d
 		op_timer(e, op, due_fast_ns < op->deadline_ns ? due_fast_ns : op->deadline_ns);
 }
 
-/* How many may still answer in this round. A master that cannot vote counts as silent. */
+/* How many may still answer in this round. */
 unsigned round_outstanding(const struct op *op)
 {
 	return count_bits((uint16_t)(op->asked & ~op->answered));
