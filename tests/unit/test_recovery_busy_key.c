@@ -231,6 +231,30 @@ static void copy_of_a_released_lock_is_gone_before_the_master_is_active(void **s
 	fixture_free(f);
 }
 
+/* Node 3 has granted the lock before the reports came, which tell of a promise. Master 2 releases
+ * it, and is gone before master 3 has heard of that. */
+static void own_promise_is_gone_before_the_master_is_active(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 3, 0, MSG_SYNC);
+	fixture_delay(f, 3, 0, MSG_CONFIRM);
+	restart(f, 3);
+	fixture_lock_ok(f, 3, "k", "first", LEASE_MS);
+	f->n_rules = 0;
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	fixture_lose(f, 2, 3, MSG_RELEASE);
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_let_go_of(f, MSG_CONFIRM);
+	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "first")), OUT_OK);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
+	fixture_let_go(f);
+	fixture_lose(f, 2, 3, MSG_RELEASE);
+	roll_on(f);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "last", LEASE_MS), OUT_OK);
+	fixture_free(f);
+}
+
 /* The PREPARE of the release has come to master 3 before the lock. It refuses the guard when the
  * client has its answer already. Then the coordinator restarts. */
 static void late_refusal_of_a_guard_is_answered_at_once(void **state)
@@ -380,6 +404,7 @@ int main(void)
 		cmocka_unit_test(comparison_keeps_no_vote_from_a_young_lock),
 		cmocka_unit_test(lock_under_way_outlives_the_next_restart),
 		cmocka_unit_test(copy_of_a_released_lock_is_gone_before_the_master_is_active),
+		cmocka_unit_test(own_promise_is_gone_before_the_master_is_active),
 		cmocka_unit_test(late_refusal_of_a_guard_is_answered_at_once),
 		cmocka_unit_test(repaired_lock_ends_with_its_own_lease),
 		cmocka_unit_test(doubt_is_verified_again_before_the_master_is_active),
