@@ -1,6 +1,7 @@
 """The part of bench/compare in which two servers take short turns: ratios of their CPU time."""
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import functools
 import importlib
@@ -34,7 +35,12 @@ class Duel:
 
 def twice(side: alternate.Side) -> Any:
     """Two servers that exchange nothing: what a second busy thread costs on this machine by itself."""
-    return side.start() + side.start()
+    with contextlib.ExitStack() as on_failure:
+        first = side.start()
+        on_failure.callback(alternate.servers.stop, first)
+        both = first + side.start()
+        on_failure.pop_all()
+    return both
 
 
 def plan(taking_part: Sequence[Any], seconds: float, server_cores: str, load_cores: str) -> Iterator[Duel]:

@@ -21,7 +21,7 @@ import sittings
 BUILD = "build-placements"
 SIM = sittings.HERE.parent
 TABLES = {"3": SIM / "place/mutants.txt", "5": SIM / "place/mutants_five.txt"}  # by the number of masters
-FAILED = (2, 3, 4)  # exit status of place
+USAGE, FAILED = 1, (2, 3, 4, 124)  # exit status of place; the last one is that of `timeout`
 SEARCH_SECONDS = "2"  # tools/test repeats the search for each row
 HANG_SECONDS = 120
 SHARE = 0.7  # of the rules in one search. Not all, for a broken rule can hide another one
@@ -104,8 +104,10 @@ class Hunt:
                 "--depth", str(depth), "--kinds", ",".join(kinds), "--seconds", SEARCH_SECONDS]
 
     def search(self, rules: Sequence[str], words: Sequence[str]) -> None:
-        output = self.place(rules, "--first", *words).stdout
-        found = re.search(r"FOUND \w+: place --scenario (\S+)(?: --masters (5))? --faults '(.*)'", output)
+        done = self.place(rules, "--first", *words)
+        if done.returncode == USAGE:
+            sys.exit(done.stderr)
+        found = re.search(r"FOUND \w+: place --scenario (\S+)(?: --masters (5))? --faults '(.*)'", done.stdout)
         if found:
             self.explain(Run(found[1], found[2] or "3", found[3]), rules)
 
