@@ -76,6 +76,7 @@ enum mutant {
 	MUTANT_RELEASE_ONE_EPOCH, /* a new configuration ends its repetition */
 	MUTANT_RELEASE_OF_LATER,  /* a master keeps its copy of the lock before */
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
+	MUTANT_RELEASE_REJUDGES,  /* ... if the last answer comes late */
 	MUTANT_RELEASE_NEXT,      /* a release that was sent goes on with the next lock */
 	MUTANT_RELEASE_YOUNGER,   /* a release takes a lock that is younger than its request */
 	MUTANT_RELEASE_RESTARTS,  /* a release that was put off takes the sticky way */
@@ -211,6 +212,7 @@ enum mutant {
 	MUTANT_HEAL_HASTY,       /* a master is active while it repairs a later lock */
 	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
+	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
 	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_HEAL_UNASKED,     /* one report of a comparison stops the vote on a key */
 	MUTANT_STOPPED_FORGETS,  /* what was released just before an orderly stop comes back */

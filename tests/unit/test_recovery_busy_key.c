@@ -231,8 +231,48 @@ static void copy_of_a_released_lock_is_gone_before_the_master_is_active(void **s
 	fixture_free(f);
 }
 
-/* Node 3 has granted the lock before the reports came, which tell of a promise. Master 2 releases
- * it, and is gone before master 3 has heard of that. */
+/* The same, after one report has come. Master 2 dies before master 3 has compared its locks. */
+static void release_at_a_learning_master_leaves_no_copy(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "first", LEASE_MS);
+	fixture_delay_reply(f, 2, 3, MSG_SYNC);
+	restart(f, 3);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 3, "k", "first")), OUT_OK);
+	f->n_rules = 0;
+	fixture_lose(f, 3, 2, 0);
+	fixture_let_go_of(f, MSG_SYNC);
+	fixture_run_ms(f, 5);
+	fixture_crash(f, 2);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "last", LEASE_MS), OUT_OK);
+	fixture_free(f);
+}
+
+/* The others answer the delayed questions of master 3 now. Their reports stay under way. */
+static void report_now(struct fixture *f)
+{
+	f->n_rules = 0;
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	fixture_let_go_of(f, MSG_SYNC);
+}
+
+/* The reports tell of a promise. Master 2 releases the lock, and restarts before master 3 has heard
+ * of that. */
+static void assert_reported_promise_goes(struct fixture *f)
+{
+	report_now(f);
+	fixture_lose(f, 2, 3, MSG_RELEASE);
+	fixture_let_go_of(f, MSG_CONFIRM);
+	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "first")), OUT_OK);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
+	fixture_let_go(f);
+	fixture_lose(f, 2, 3, MSG_RELEASE);
+	roll_on(f);
+	assert_int_equal(fixture_lock_at_last(f, 1, "k", "last", LEASE_MS), OUT_OK);
+	fixture_free(f);
+}
+
 static void own_promise_is_gone_before_the_master_is_active(void **state)
 {
 	(void)state;
@@ -241,17 +281,45 @@ static void own_promise_is_gone_before_the_master_is_active(void **state)
 	fixture_delay(f, 3, 0, MSG_CONFIRM);
 	restart(f, 3);
 	fixture_lock_ok(f, 3, "k", "first", LEASE_MS);
-	f->n_rules = 0;
-	fixture_delay_reply(f, 0, 3, MSG_SYNC);
-	fixture_lose(f, 2, 3, MSG_RELEASE);
-	fixture_let_go_of(f, MSG_SYNC);
-	fixture_let_go_of(f, MSG_CONFIRM);
-	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "first")), OUT_OK);
-	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
+	assert_reported_promise_goes(f);
+}
+
+static void promise_of_a_dead_coordinator_is_gone_before_the_master_is_active(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 3, 0, MSG_SYNC);
+	fixture_lose(f, 3, 0, MSG_CONFIRM);
+	fixture_lock_ok(f, 3, "k", "first", LEASE_MS);
+	restart(f, 3);
+	assert_reported_promise_goes(f);
+}
+
+/* The client takes its grant up at node 2, and node 3 aborts it. Danger: master 3 keeps the promise
+ * with the note of that ABORT, and neither reports nor repairs the lock. */
+static void adopted_grant_of_the_own_node_outlives_the_next_restart(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 3, 0, MSG_SYNC);
+	restart(f, 3);
+	uint64_t tag = fixture_op(f, 3,
+		(struct op_request){.kind = OP_LOCK,
+			.key = bytes_str("k"),
+			.value = bytes_str("held"),
+			.ttl_ms = LEASE_MS,
+			.receipt = true,
+			.wait = true,
+			.wait_ms = 5000});
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	report_now(f);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 2, "k", "held", LEASE_MS)), OUT_OK);
+	fixture_cancel(f, 3, tag);
+	fixture_run_ms(f, 1);
 	fixture_let_go(f);
-	fixture_lose(f, 2, 3, MSG_RELEASE);
 	roll_on(f);
-	assert_int_equal(fixture_lock_at_last(f, 1, "k", "last", LEASE_MS), OUT_OK);
+	fixture_run_ms(f, LEASE_MS / 4);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "held", LEASE_MS)), OUT_OK);
 	fixture_free(f);
 }
 
@@ -404,7 +472,10 @@ int main(void)
 		cmocka_unit_test(comparison_keeps_no_vote_from_a_young_lock),
 		cmocka_unit_test(lock_under_way_outlives_the_next_restart),
 		cmocka_unit_test(copy_of_a_released_lock_is_gone_before_the_master_is_active),
+		cmocka_unit_test(release_at_a_learning_master_leaves_no_copy),
 		cmocka_unit_test(own_promise_is_gone_before_the_master_is_active),
+		cmocka_unit_test(promise_of_a_dead_coordinator_is_gone_before_the_master_is_active),
+		cmocka_unit_test(adopted_grant_of_the_own_node_outlives_the_next_restart),
 		cmocka_unit_test(late_refusal_of_a_guard_is_answered_at_once),
 		cmocka_unit_test(repaired_lock_ends_with_its_own_lease),
 		cmocka_unit_test(doubt_is_verified_again_before_the_master_is_active),

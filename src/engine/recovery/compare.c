@@ -50,9 +50,9 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	repair_end(e, l, s);
 }
 
-/* A lock that too few of the masters asked have reported: the others may have let it go while this
- * master, and some that were cut off together with it, did not hear of that. Such copies block the
- * key as soon as there is a blocking set of them, or other masters are away. */
+/* A lock or promise that too few of the masters asked have reported: the others may have let it go
+ * while this master, and some that were cut off together with it, did not hear of that. Such copies
+ * block the key as soon as there is a blocking set of them, or other masters are away. */
 void compare_settle(struct engine *e, const struct slot_job *j, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
@@ -60,7 +60,7 @@ void compare_settle(struct engine *e, const struct slot_job *j, uint32_t ref)
 		return;
 	bool old = l->since_ns < (int64_t)j->begun_ns;
 	bool few = l->reports + 1U < e->masters.blocking;
-	if (old && few && !(l->flags & LEASE_UNCONFIRMED))
+	if (old && few)
 		promise_verify_now(e, ref); /* the next restart would spread the copy */
 	l->reports = 0;
 }

@@ -137,9 +137,10 @@ static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint
 		return;
 	}
 	lease_rearm(e, ref);
-	/* Its coordinator may have given it up, and has no reason to tell this master. Or it has
-	 * granted it: the comparison verifies only locks. */
-	promise_ask(e, ref);
+	/* Its coordinator may have given it up, and has no reason to tell this master. This
+	 * node would answer before the slot votes, and leave the note of its ABORT behind. */
+	if (l->node != e->cfg.self)
+		promise_ask(e, ref);
 }
 
 /* Nothing is granted until the last instance that may be held has ended. The other masters can rule
