@@ -84,6 +84,17 @@ static void later_commands_hold_no_answer_back(void **state)
 	answer(1, 2);
 }
 
+/* Danger: the thread wakes for nothing, or the next answers inherit this deadline. */
+static void output_that_leaves_anyway_sets_no_timer(void **state)
+{
+	struct wire *x = followed_after(US);
+	queue(x, with(SET, far_key(2)));
+	feed(x);
+	turns(2);
+	assert_true(clients_wait_ns(x->s) > UINT64_C(2000) * US);
+	answer(1, 3);
+}
+
 static void pipeline_in_two_buffers_is_answered_in_one_packet(void **state)
 {
 	struct wire *x = followed_after(0);
@@ -101,6 +112,7 @@ int main(void)
 		TEST(stalled_thread_holds_no_answer_beyond_two_ms),
 		TEST(load_of_a_closed_connection_is_forgotten),
 		TEST(later_commands_hold_no_answer_back),
+		TEST(output_that_leaves_anyway_sets_no_timer),
 		TEST(pipeline_in_two_buffers_is_answered_in_one_packet),
 	};
 	return cmocka_run_group_tests_name("client_cork", tests, NULL, NULL);
