@@ -3,6 +3,9 @@
 
 Each search draws a script and some kinds of faults, and breaks many rules at once. A run that fails is repeated with
 fewer rules, until each rule that is left is needed. If one rule is left, its row is added to the table.
+
+Give the minutes: no script shows some of the rules, so the search goes on until Ctrl-C. Exit status 4 means that
+rules are left.
 """
 import concurrent.futures
 import dataclasses
