@@ -13,9 +13,9 @@ static void validate_slot(void *arg, struct map_slot slot)
 	const struct lease *l = lease_at(v->e, (uint32_t)slot.value);
 	CHECK(l->token != 0 || !lease_is_live(l));
 	CHECK(l->maxn >= l->token);
-	/* Nothing staged outlives the synchronisation of its slot. */
-	CHECK(!(l->flags & LEASE_REPORTED) || !slot_votes(v->e, slot_of(v->e, slot.hash)));
 	bool votes = slot_votes(v->e, slot_of(v->e, slot.hash));
+	/* A master that votes hides no entry from its reports. */
+	CHECK(!(l->flags & (LEASE_REPORTED | LEASE_SEALED)) || !votes);
 	CHECK(!(l->flags & LEASE_COPY) || (lease_is_visible(l) && !votes));
 	CHECK(l->key_bytes >= 1 && l->key_bytes <= KEY_MAX_BYTES);
 	CHECK(l->value_bytes <= VALUE_MAX_BYTES);

@@ -213,6 +213,7 @@ enum mutant {
 	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
+	MUTANT_HEAL_UNADOPTED,   /* ... or keeps a promise that another master has as a lock */
 	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_HEAL_UNASKED,     /* one report of a comparison stops the vote on a key */
 	MUTANT_STOPPED_FORGETS,  /* what was released just before an orderly stop comes back */
@@ -233,6 +234,7 @@ enum mutant {
 	MUTANT_SYNC_UNMERGED, /* one that does not vote yet reports to those who restart */
 	MUTANT_REPORT_TOLD,   /* a master reports what others have reported to it */
 	MUTANT_LEARN_REVIVES, /* what was released while a slot is learnt comes back */
+	MUTANT_NOTE_LATE,     /* a key that is settled takes a note, which hides it from reports */
 	MUTANT_NOTE_STAYS,    /* the note of an ABORT outlives the promise, and ends a lock */
 	MUTANT_NOTE_UNWOKEN, /* the queue owner stops voting, and its own waiter goes on waiting for
 				an end */

@@ -239,6 +239,11 @@ void fixture_settle(struct fixture *f)
 		;
 }
 
+void fixture_tick(struct fixture *f, unsigned id)
+{
+	step(f, id, &(struct event){.type = EV_TICK});
+}
+
 static void tick_all(struct fixture *f)
 {
 	for (unsigned id = 1; id <= f->n; id++) {
@@ -246,7 +251,7 @@ static void tick_all(struct fixture *f)
 		if (n->down || n->paused)
 			continue;
 		for (int i = 0; i < 1000; i++) {
-			step(f, id, &(struct event){.type = EV_TICK});
+			fixture_tick(f, id);
 			if (engine_wait_ns(n->engine, &n->time) > 0)
 				break;
 		}

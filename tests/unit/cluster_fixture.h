@@ -90,6 +90,8 @@ void fixture_free(struct fixture *f);
 void fixture_settle(struct fixture *f);
 /* Deliver one message; false: none. */
 bool fixture_deliver_one(struct fixture *f);
+/* One step of one node, though it may have more to do. Time stands still. */
+void fixture_tick(struct fixture *f, unsigned id);
 /* Move time in small steps, ticking and settling. */
 void fixture_run_ms(struct fixture *f, uint64_t ms);
 /* Crash: memory is lost. The node is away until fixture_restart(), which puts it into quarantine.

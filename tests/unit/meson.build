@@ -70,6 +70,7 @@ unit_tests = [
     ['recovery_released_twice', files('test_recovery_released_twice.c'), [fixture, engine_dep]],
     ['recovery_told_absent', files('test_recovery_told_absent.c'), [fixture, engine_dep]],
     ['recovery_absent_master', files('test_recovery_absent_master.c'), [fixture, engine_dep]],
+    ['recovery_late_end', files('test_recovery_late_end.c'), [fixture, engine_dep]],
     ['recovery_aborted_adopted', files('test_recovery_aborted_adopted.c'), [fixture, engine_dep]],
     ['recovery_overtaken_write', files('test_recovery_overtaken_write.c'), [fixture, engine_dep]],
     ['recovery_many_keys', files('test_recovery_many_keys.c'), [fixture, engine_dep]],

@@ -162,6 +162,7 @@ static void test_races_a_promise_of_its_own_is_confirmed(void **state)
 	fixture_delay(f, 3, 0, MSG_CONFIRM);
 	fixture_lock_ok(f, 3, "k", "v", 60000);
 	fixture_let_go(f);
+	fixture_lose(f, 3, 0, MSG_SYNC); /* the comparison would confirm it, too */
 	fixture_run_ms(f, 10);
 	assert_int_equal(fixture_stats(f, 3).slots_voting, 1);
 	assert_int_equal(fixture_stats(f, 3).promises, 1);

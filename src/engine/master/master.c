@@ -258,7 +258,7 @@ static bool on_extend(
 	}
 	struct lease *l = lease_at(e, ref);
 	if (extend_matches(l, m, reply)) {
-		l->flags &= (uint16_t) ~(LEASE_SEALED | LEASE_SHORTENED); /* taken up again */
+		l->flags &= (uint16_t)~LEASE_SHORTENED;
 		prolong(e, l, m->lease_ms);
 		l->flags |= LEASE_EXTENDED;
 		if (lease_is_visible(l))
@@ -391,7 +391,7 @@ static bool on_accept(
 	}
 	l = lease_at(e, moved);
 	/* Whoever wrote this owns the ballot now; if that was us, accepted() says so. */
-	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_LEARNED | LEASE_SEALED);
+	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_LEARNED);
 	l->flags |= witness ? 0 : LEASE_LEARNED;
 	side->vb = side->pb = m->b;
 	side->last_op = m->op_id;

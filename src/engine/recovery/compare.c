@@ -47,6 +47,11 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		return;
 	}
 	l->reports += !(s->flags & SYNC_SHADOW); /* a doubt may rest on this very copy */
+	if ((l->flags & LEASE_UNCONFIRMED) && !(s->flags & (SYNC_SHADOW | SYNC_UNCONFIRMED))) {
+		/* A client may have adopted the attempt, and its ABORT may still come. */
+		lease_confirm(e, hash, ref);
+		lease_verify(e, ref);
+	}
 	repair_end(e, l, s);
 }
 

@@ -138,7 +138,7 @@ static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint
 	}
 	lease_rearm(e, ref);
 	/* Its coordinator may have given it up, and has no reason to tell this master. This
-	 * node would answer before the slot votes, and leave the note of its ABORT behind. */
+	 * node would answer before the slot votes, when an ABORT has no effect. */
 	if (l->node != e->cfg.self)
 		promise_ask(e, ref);
 }

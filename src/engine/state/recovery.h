@@ -29,6 +29,7 @@ enum job_kind {
 	JOB_COMPARE, /* VOTES: find locks that were missed, and copies that the others let go */
 };
 
+/* In the order in which a job passes through them. */
 enum job_state {
 	JOB_NONE,
 	JOB_CLEARING, /* drops what is not this master's own memory, and settles its promises */

@@ -188,11 +188,19 @@ void learn_forget_reports(struct engine *e, struct lease *l)
 	side->rivals = side->unclear = 0;
 }
 
+/* Settling uses the notes up. A later one would stay, and hide its entry from all reports. */
+static bool takes_notes(const struct engine *e, uint16_t slot)
+{
+	for (unsigned i = 0; i < SLOT_JOBS; i++)
+		if (e->recovery.jobs[i].slot == slot && e->recovery.jobs[i].state >= JOB_SETTLING)
+			return false;
+	return slot_is_learnt(e, slot) || e->recovery.slot_state[slot] == SLOT_RETIRED;
+}
+
 void lease_note_end(struct engine *e, uint64_t hash, const struct msg *m)
 {
-	uint16_t slot = slot_of(e, hash);
-	if (!slot_is_learnt(e, slot) && e->recovery.slot_state[slot] != SLOT_RETIRED)
-		return; /* nobody reports on it yet, and the message comes again */
+	if (!takes_notes(e, slot_of(e, hash)))
+		return; /* as if it were lost: the comparison after the vote finds a dead copy */
 	uint32_t ref = lease_find(e, hash, m->key);
 	struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
 	if (l == NULL || (l->flags & (LEASE_IN_DOUBT | LEASE_IN_REPAIR)) ||

@@ -74,7 +74,7 @@ void lease_put_in_doubt(struct engine *e, uint32_t ref, struct ballot uid, uint6
 /* An entry for a key on which this master does not vote. */
 uint32_t lease_block(struct engine *e, uint64_t hash, struct bytes key);
 /* A RELEASE or ABORT came while the slot is recovered. The master does not acknowledge it, but
- * notes it, so that earlier reports do not bring the lock back. */
+ * notes it if the slot is yet to be settled, so that earlier reports do not bring the lock back. */
 void lease_note_end(struct engine *e, uint64_t hash, const struct msg *m);
 /* What other masters have answered about this entry does not count any more. */
 void promise_drop_answers(struct engine *e, struct lease *l);
