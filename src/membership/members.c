@@ -226,6 +226,8 @@ static bool take_from(struct members *m, uint8_t node, struct config_msg *ret)
 		o->news = false;
 		ret->kind = CONFIG_NEWS;
 		ret->config = m->reg.committed;
+		if (m->reg.accepted.masters_epoch > ret->epoch)
+			ret->accepted_at = m->reg.accepted_at;
 		if (members_abstains(m))
 			ret->b = m->forgetful ? abstention : last_abstention;
 		return ret->epoch != 0;
@@ -318,6 +320,7 @@ static void hear_progress(struct members *m, uint8_t from, const struct config_m
 	if (msg->kind == CONFIG_NEWS) {
 		p->remembers = ballot_compare(msg->b, abstention) != 0;
 		p->vouches = msg->b.n == 0;
+		p->accepted_none = msg->accepted_at.n == 0;
 	}
 	if (msg->synced_epoch > m->merged[from])
 		m->merged[from] = msg->synced_epoch;
@@ -380,7 +383,7 @@ void members_link(struct members *m, uint64_t now_ns, uint8_t node, bool up, con
 	p->linked = up;
 	p->epoch = p->moved_epoch = p->synced_epoch = 0;
 	p->slots_in_sync = 0;
-	p->remembers = p->vouches = false;
+	p->remembers = p->vouches = p->accepted_none = false;
 	m->out[node] = (struct outgoing){.news = up, .request = up && change_asks(m, node)};
 	go_on(m, now_ns);
 }
@@ -489,6 +492,23 @@ bool members_settled(const struct members *m)
 		if (m->merged[c->masters[i].id] != c->masters_epoch)
 			return false;
 	return c->epoch != 0;
+}
+
+/* The next epoch needs a majority that has accepted it, and votes in it need a blocking set that
+ * has moved on. Half of an even number of masters may have missed all that but the proposal. */
+bool members_may_be_behind(const struct members *m)
+{
+	const struct membership *c = &m->reg.committed;
+	unsigned heard = 0, unaware = 0;
+	for (unsigned i = 0; i < c->n_masters; i++) {
+		const struct members_peer *p = &m->peers[c->masters[i].id];
+		if (c->masters[i].id == m->self || p->epoch == 0 || p->epoch > c->epoch)
+			continue;
+		heard++;
+		unaware += p->accepted_none;
+	}
+	bool sure = heard >= plan_majority(c) || unaware > c->n_masters - plan_majority(c);
+	return m->forgetful && !sure;
 }
 
 const struct members_peer *members_peer(const struct members *m, uint8_t node)

@@ -54,8 +54,9 @@ struct members_peer {
 	uint64_t epoch, moved_epoch, synced_epoch; /* by its last message of this link; 0: none */
 	uint16_t slots_in_sync;                    /* as last told; for the progress text */
 	/* By its last news of this link: */
-	bool remembers; /* it knows each epoch in which it has voted */
-	bool vouches;   /* and each that it has ever told of: it does not abstain */
+	bool remembers;     /* it knows each epoch in which it has voted */
+	bool vouches;       /* and each that it has ever told of: it does not abstain */
+	bool accepted_none; /* it has accepted no proposal of other masters */
 };
 
 struct members; /* members.c; members_bytes() large, no pointers to the outside */
@@ -120,6 +121,9 @@ bool members_take_message(struct members *m, uint8_t *ret_to, struct config_msg 
 const struct membership *members_current(const struct members *m);
 /* All its masters are in sync with it, as far as is known here. */
 bool members_settled(const struct members *m);
+/* This node has lost its register, and may have voted on locks in a later epoch than it knows. The
+ * latest one that it knows may not be durable yet: ask when no write is pending. */
+bool members_may_be_behind(const struct members *m);
 /* The sequence of members_set() is over, once; @error: "" or why, as SETNODES answers it. */
 bool members_take_result(struct members *m, char error[MEMBERS_ERROR_MAX_BYTES]);
 /* Where it stands; false: none is running. step counts from 1. */

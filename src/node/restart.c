@@ -73,6 +73,8 @@ static enum restart_action next_forgetful(
 	}
 	if (news->slow_ns >= r->vote_ns)
 		return vote_above(r, news, r->loaded_n != 0 ? r->loaded_n : news->wall_n, ret_n);
+	if (news->may_be_behind)
+		return RESTART_WAIT;
 	if (r->status == NODE_QUARANTINE && !r->alone && news->slow_ns >= r->ask_ns) {
 		r->status = NODE_RESYNC;
 		if (r->kind == RESTART_KEPT)

@@ -50,6 +50,7 @@ struct restart_news {
 	bool others_tell;   /* so many of them vote that it can learn from them */
 	bool in_sync;       /* every slot votes, and what was missed meanwhile is here too */
 	bool untold; /* nobody has told anything for a while: the others have forgotten it, too */
+	bool may_be_behind; /* those that it could ask may have missed a change of the masters */
 };
 
 enum restart_action {

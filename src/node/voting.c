@@ -243,6 +243,17 @@ static void report_kept(struct node *n, const struct clocks *now)
 			away, (double)(vote_by_mclk(n, now) - now->mclk) / (double)SEC);
 }
 
+static void report_behind(struct node *n, const struct clocks *now)
+{
+	uint64_t left_ns = n->restart.vote_ns - now->slow;
+	n->report_at = now->mclk + REPORT_MS * MS;
+	tell_status(n, NODE_QUARANTINE, 0, now->mclk + left_ns, now->mclk + left_ns);
+	log_warn("quarantine: this node may have forgotten a change of the masters, and too few "
+		 "others rule that out. It votes in %.0f s at the latest. If there was such a "
+		 "change, stop it and start it with a new id",
+		(double)left_ns / (double)SEC);
+}
+
 static void report_quarantine(struct node *n, const struct clocks *now)
 {
 	if (n->restart.kind == RESTART_KEPT) {
@@ -251,7 +262,12 @@ static void report_quarantine(struct node *n, const struct clocks *now)
 	}
 	uint64_t due_ns = restart_due_ns(&n->restart);
 	uint64_t left = due_ns > now->slow ? due_ns - now->slow : 0;
-	n->report_at = now->mclk + REPORT_MS * MS;
+	bool behind = members_may_be_behind(n->members);
+	if (behind && left == 0 && now->slow < n->restart.vote_ns) {
+		report_behind(n, now);
+		return;
+	}
+	n->report_at = now->mclk + (behind && left < REPORT_MS * MS ? left + MS : REPORT_MS * MS);
 	tell_status(n, NODE_QUARANTINE, 0, now->mclk + left, vote_by_mclk(n, now));
 	if (n->restart.kind == RESTART_EMPTY || n->restart.kind == RESTART_STOPPED)
 		log_info("quarantine: this node coordinates, and %s in %.1f s",
@@ -299,6 +315,7 @@ static void serve_restart(struct node *n, const struct clocks *now)
 		.others_tell = votes > masters - majority,
 		.in_sync = in_sync(n),
 		.untold = untold(n, now),
+		.may_be_behind = members_may_be_behind(n->members),
 	};
 	uint64_t arg_n = 0;
 	enum restart_action action = restart_next(&n->restart, &news, &arg_n);

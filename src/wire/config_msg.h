@@ -12,7 +12,8 @@ struct change_ballot {
 
 enum config_msg_kind {
 	CONFIG_NEWS = 1, /* config: committed at the sender; b: what it has promised, if it
-			    abstains (members.c). The first release never says so */
+			    abstains (members.c); accepted_at: of an accepted change of the masters.
+			    The first release tells neither */
 	CONFIG_PREPARE,  /* b */
 	CONFIG_PROMISE,  /* b; accepted_at and config: accepted before, or none */
 	CONFIG_ACCEPT,   /* b; config: proposed */

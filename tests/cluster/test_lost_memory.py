@@ -34,7 +34,11 @@ class LostMemory(TestCase):
         one.pause()
         two.pause()
         three.spawn(new_cluster=False)
-        eventually(lambda: "resync: asking" in three.log(), "it asks")
+        if lost:
+            eventually(lambda: "may have forgotten a change" in three.log(), "it waits for the epochs of the others")
+            self.assertNotIn("resync: asking", three.log())
+        else:
+            eventually(lambda: "resync: asking" in three.log(), "it asks")
         one.resume()
         two.resume()
         # Long before the longest lease is over.

@@ -240,12 +240,13 @@ enum mutant {
 				an end */
 	MUTANT_OWN_ACCEPTED, /* a master's own value stays accepted below a reported ballot */
 	MUTANT_JOINER_VOTES, /* a new master votes with nothing in its memory */
-	MUTANT_REMOVED_VOTES,     /* a master that was removed votes on */
-	MUTANT_REMOVED_DEAF,      /* ... or takes no ABORT, and holds up the others */
-	MUTANT_GATE_OFF,          /* the next change does not wait for the last one */
-	MUTANT_GATE_HASTY,        /* ... nor for the repairs after it */
-	MUTANT_CONFIG_VOLATILE,   /* a promise about the next configuration is not written */
-	MUTANT_ABSTAINS_ON,       /* a master that has lost its file makes no empty change */
+	MUTANT_REMOVED_VOTES,   /* a master that was removed votes on */
+	MUTANT_REMOVED_DEAF,    /* ... or takes no ABORT, and holds up the others */
+	MUTANT_GATE_OFF,        /* the next change does not wait for the last one */
+	MUTANT_GATE_HASTY,      /* ... nor for the repairs after it */
+	MUTANT_CONFIG_VOLATILE, /* a promise about the next configuration is not written */
+	MUTANT_ABSTAINS_ON,     /* a master that has lost its file makes no empty change */
+	MUTANT_FORGETFUL_ASKS,  /* a master without a file learns from those that missed a change */
 	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
 	MUTANT_ABSTAINER_VOUCHES, /* a master that still abstains counts for one that has lost its
 				     file */

@@ -215,6 +215,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_GATE_HASTY] = "gate-hasty",
 	[MUTANT_CONFIG_VOLATILE] = "config-volatile",
 	[MUTANT_ABSTAINS_ON] = "abstains-on",
+	[MUTANT_FORGETFUL_ASKS] = "forgetful-asks",
 	[MUTANT_FORGETFUL_VOUCHES] = "forgetful-vouches",
 	[MUTANT_ABSTAINER_VOUCHES] = "abstainer-vouches",
 	[MUTANT_FORGETFUL_ACCEPTS] = "forgetful-accepts",

@@ -165,6 +165,7 @@ unit_tests = [
     ['lease_file', files('test_lease_file.c', '../../src/node/lease_file.c'), [wire_dep, base_dep]],
     ['members', files('test_members.c', 'members_world.c'), [node_dep]],
     ['members_abstention', files('test_members_abstention.c', 'members_world.c'), [node_dep]],
+    ['members_behind', files('test_members_behind.c', 'members_world.c'), [node_dep]],
     ['members_change', files('test_members_change.c', 'members_world.c'), [node_dep]],
     ['members_random', files('test_members_random.c'), [node_dep]],
     ['members_unfinished', files('test_members_unfinished.c', 'members_world.c'), [node_dep]],

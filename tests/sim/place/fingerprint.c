@@ -65,6 +65,7 @@ static void print_members(struct print *p, const struct members *m)
 				      (uint64_t)o->request << 3 | (uint64_t)o->news << 2 |
 				      (uint64_t)peer->linked << 1 | (peer->addr[0] != '\0'));
 		PRINT_FIELDS(p, peer, epoch, synced_epoch);
+		PRINT_FIELDS(p, peer, remembers, accepted_none);
 		if (o->answer != 0)
 			print_ballot(p, o->b);
 	}

@@ -185,6 +185,7 @@ struct scenario {
 	bool varied;      /* not as it is written: variants.c */
 	bool last_words;  /* messages under way arrive, also if their node dies or their link breaks
 			   */
+	bool by_options;  /* a node that has lost its file begins in epoch 1 */
 	bool keeps;       /* no EXTEND or RELEASE may fail for one fault that spares its node */
 	bool exact;       /* it has no variants */
 	uint8_t drawn;    /* its variants are scripts of their own: enum drawn */

@@ -74,6 +74,7 @@ static void configure(struct world *w, const struct scenario *s)
 		.think_ns = 100000,
 		.files = true,
 		.quick_starts = true,
+		.by_options = s->by_options && s->older == 0, /* protocol.md 4 */
 		.move_ns = 1,
 		.old_stream_ppm = s->last_words ? 1000000 : 0,
 		.upgrade_ppm = s->upgraded ? 1000000 : 0,

@@ -43,6 +43,7 @@ const struct release_code release_present = {
 	RELEASE_CALLS,
 	.engine.stats = engine_stats,
 	.members.follows = members_follows,
+	.members.may_be_behind = members_may_be_behind,
 	.view = {.entry = entry,
 		.entries = entries,
 		.sealed_n = free_maxn,

@@ -67,7 +67,8 @@ struct members_calls {
 	typeof(members_current) *current;
 	typeof(members_peer) *peer;
 	typeof(members_settled) *settled;
-	typeof(members_follows) *follows; /* NULL in the first release */
+	typeof(members_follows) *follows;             /* NULL in the first release */
+	typeof(members_may_be_behind) *may_be_behind; /* the same */
 };
 
 struct release_code {
