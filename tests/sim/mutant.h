@@ -48,6 +48,7 @@ enum mutant {
 	MUTANT_CEILING_SILENT,   /* a master with a full disk does not answer */
 	MUTANT_CEILING_DENIES,   /* ... or refuses a release that has removed its copy */
 	MUTANT_CEILING_REFUSES,  /* its CEIL ends an attempt before the others say HELD */
+	MUTANT_LIMIT_REFUSES,    /* so does the LIMIT of a master with a full table */
 	MUTANT_REDLOCK_AWAITS,   /* a release that another node has finished waits for all */
 	MUTANT_RELEASE_AWAITS,   /* a half done release waits for an answer that is lost */
 	MUTANT_RELEASE_QUITS,    /* ... or ends before the last copy has answered */

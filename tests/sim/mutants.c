@@ -36,6 +36,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_CEILING_SILENT] = "ceiling-silent",
 	[MUTANT_CEILING_DENIES] = "ceiling-denies",
 	[MUTANT_CEILING_REFUSES] = "ceiling-refuses",
+	[MUTANT_LIMIT_REFUSES] = "limit-refuses",
 	[MUTANT_REDLOCK_AWAITS] = "redlock-awaits",
 	[MUTANT_RELEASE_AWAITS] = "release-awaits",
 	[MUTANT_RELEASE_QUITS] = "release-quits",

@@ -1,4 +1,5 @@
-/* A single master has a full disk, or fails to send or to get messages. Clients do nothing unusual.
+/* A single master has a full disk or table, or fails to send or to get messages. Clients do nothing
+ * unusual.
  */
 #include "cluster_fixture.h"
 
@@ -41,16 +42,73 @@ static uint64_t redlock_release(struct fixture *f, unsigned id)
 			.idempotent = true});
 }
 
-/* Danger: CEIL and the first HELD end each attempt, and the client never hears the second HELD. */
-static void held_key_is_refused_in_one_round_beside_a_full_disk(void **state)
+/* Danger: master 3 and the first HELD end each attempt, and the client hears NOQUORUM. */
+static void assert_refused_in_one_round(struct fixture *f)
 {
-	(void)state;
-	struct fixture *f = cluster(full_disk_at_3);
 	f->way_ms[2][1]++;
 	hold(f, 2);
 	uint64_t rival = fixture_lock(f, 1, "k", "rival", TTL_MS);
 	fixture_run_ms(f, 2 * WAY_MS + 2);
 	assert_int_equal(fixture_reply(f, rival)->outcome, OUT_HELD);
+	fixture_free(f);
+}
+
+static void held_key_is_refused_in_one_round_beside_a_full_disk(void **state)
+{
+	(void)state;
+	assert_refused_in_one_round(cluster(full_disk_at_3));
+}
+
+static void one_lease_at_3(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	if (cfg->self == 3)
+		cfg->max_leases = 1;
+}
+
+static struct fixture *full_table_at_3(void)
+{
+	struct fixture *f = fixture_new(MASTERS, one_lease_at_3);
+	fixture_lock_ok(f, 1, "filler", "holder", WAIT_MS);
+	return f;
+}
+
+static void held_key_is_refused_in_one_round_beside_a_full_table(void **state)
+{
+	(void)state;
+	struct fixture *f = full_table_at_3();
+	fixture_move_apart(f, WAY_MS);
+	assert_refused_in_one_round(f);
+}
+
+/* Master 3 is the queue owner of some of these keys. Danger: both rivals withdraw and pause. */
+static void master_with_a_full_table_decides_no_split(void **state)
+{
+	(void)state;
+	struct fixture *f = full_table_at_3();
+	for (char key[] = "a"; key[0] <= 'l'; key[0]++) {
+		f->hold = true;
+		uint64_t one = fixture_lock(f, 1, key, "one", TTL_MS);
+		uint64_t two = fixture_lock(f, 2, key, "two", TTL_MS);
+		f->hold = false;
+		fixture_settle(f);
+		assert_true(fixture_is_ok(f, one) != fixture_is_ok(f, two));
+	}
+	fixture_free(f);
+}
+
+static void one_lease(struct engine_config *cfg)
+{
+	cfg->max_leases = 1;
+}
+
+static void full_one_of_two_masters_waits_for_no_answer(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(2, one_lease);
+	fixture_lock_ok(f, 1, "filler", "holder", TTL_MS);
+	fixture_pause(f, 2, true);
+	assert_int_equal(fixture_outcome(f, fixture_lock(f, 1, "k", "holder", TTL_MS)), OUT_LIMIT);
 	fixture_free(f);
 }
 
@@ -224,6 +282,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(held_key_is_refused_in_one_round_beside_a_full_disk),
+		cmocka_unit_test(held_key_is_refused_in_one_round_beside_a_full_table),
+		cmocka_unit_test(master_with_a_full_table_decides_no_split),
+		cmocka_unit_test(full_one_of_two_masters_waits_for_no_answer),
 		cmocka_unit_test(held_key_is_refused_by_the_better_of_two_masters),
 		cmocka_unit_test(redlock_release_frees_the_key_beside_a_full_disk),
 		cmocka_unit_test(redlock_release_that_another_node_has_finished_is_ok),

@@ -473,14 +473,16 @@ static bool is_split(const struct engine *e, const struct op *op)
 }
 
 /* Count the answers that are no vote. Where one master holds the key, or of two masters, those that
- * do not vote yet are left out: the missing answers may say HELD, and a new attempt would end as
+ * cannot vote now are left out: the missing answers may say HELD, and a new attempt would end as
  * early. */
 static unsigned count_refusals(const struct engine *e, const struct op *op, unsigned votes)
 {
 	unsigned refused = count_bits(op->answered) - votes;
-	if (refused != 0 && (round_count(e, op, VERDICT_HELD) != 0 || e->cfg.n_masters == 2))
-		refused -= round_count(e, op, VERDICT_RESYNC) + round_count(e, op, VERDICT_CEIL);
-	return refused;
+	if (refused == 0 || (round_count(e, op, VERDICT_HELD) == 0 && e->cfg.n_masters != 2))
+		return refused;
+	unsigned full = round_count(e, op, VERDICT_LIMIT);
+	refused -= round_count(e, op, VERDICT_RESYNC) + round_count(e, op, VERDICT_CEIL);
+	return full < e->masters.blocking ? refused - full : refused;
 }
 
 void lock_answered(struct engine *e, struct op *op)

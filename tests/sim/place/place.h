@@ -179,6 +179,7 @@ struct scenario {
 	uint8_t far;             /* messages to and from this node take 2.5 ms more */
 	uint8_t away;     /* without a fault free keys can be locked while this node is away */
 	uint8_t full;     /* the disk of this node is full from the start */
+	uint8_t small;    /* the table of this node has room for one entry */
 	bool membership;  /* the masters change, or there are replicas */
 	uint32_t without; /* a bit per fault_kind that is not placed: too few masters would be left
 			   * that know the lock */

@@ -96,7 +96,7 @@ static void configure(struct world *w, const struct scenario *s)
 			.attempt_ms = attempt_ms,
 			.drift_ppm = 1000,
 			.op_timeout_ms = 2 * attempt_ms,
-			.max_leases = 16,
+			.max_leases = id == s->small ? 1 : 16,
 			.max_ops = 16,
 			.max_waiters_per_key = 12,
 			.tomb_buckets = 1};
