@@ -172,6 +172,7 @@ enum mutant {
 	MUTANT_DOUBT_LAST_ONLY,  /* it ends although one of them is held */
 	MUTANT_DOUBT_HASTY,      /* a master is active before it has verified its doubts */
 	MUTANT_VERIFY_SHORT,     /* a verification takes over no later end */
+	MUTANT_VERIFY_DROPPED,   /* ... or ends with a late CONFIRM or write */
 	MUTANT_PASS_ON_NEVER,    /* the promise of a coordinator that died stays where it is */
 	MUTANT_PASS_ON_VERIFIED, /* a master that verifies a young lock does not pass its vote on */
 	/* restart, 2.8 */

@@ -146,6 +146,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_DOUBT_LAST_ONLY] = "doubt-last-only",
 	[MUTANT_DOUBT_HASTY] = "doubt-hasty",
 	[MUTANT_VERIFY_SHORT] = "verify-short",
+	[MUTANT_VERIFY_DROPPED] = "verify-dropped",
 	[MUTANT_PASS_ON_NEVER] = "pass-on-never",
 	[MUTANT_PASS_ON_VERIFIED] = "pass-on-verified",
 	[MUTANT_RESTART_VOTES] = "restart-votes",

@@ -115,6 +115,22 @@ static void test_recovery_keeps_the_end_of_an_older_version(void **state)
 	fixture_free(f);
 }
 
+/* A stranger gives all masters a reason to verify. Master 3 then misses the SHORTEN, has the long
+ * end with the next write, and is the first to answer. */
+static void test_earlier_verification_takes_no_old_end(void **state)
+{
+	(void)state;
+	struct fixture *f = held();
+	assert_int_equal(fixture_await(f, fixture_extend(f, 2, "k", "X", SHORT_MS)), OUT_NOTOWNER);
+	fixture_delay(f, 1, 3, MSG_PREPARE);
+	shorten(f);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "V", "W")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "W", SHORT_MS)), OUT_OK);
+	f->way_ms[1][2] = f->way_ms[2][1] = 2;
+	is_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -122,6 +138,7 @@ int main(void)
 		cmocka_unit_test(test_comparison_takes_no_old_end_from_a_newer_write),
 		cmocka_unit_test(test_comparison_takes_no_end_that_a_shorten_has_undone),
 		cmocka_unit_test(test_recovery_keeps_the_end_of_an_older_version),
+		cmocka_unit_test(test_earlier_verification_takes_no_old_end),
 	};
 	return cmocka_run_group_tests_name("recovery_shortened", tests, NULL, NULL);
 }

@@ -189,6 +189,53 @@ static void copy_that_missed_a_write_does_not_run_out(void **state)
 	outlives_the_first_lease(f, OP_EXTEND);
 }
 
+/* An EXTEND overtakes the write of its value on the way to master 3, which refuses it. */
+static void overtake_a_write(struct fixture *f)
+{
+	fixture_delay(f, 1, 3, MSG_ACCEPT);
+	fixture_lock_ok(f, 1, "k", "before", LONG_MS);
+	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "before", "holder")), OUT_OK);
+	assert_true(renew(f, 2, OP_EXTEND, 6 * LONG_MS));
+	fixture_let_go(f);
+}
+
+static void outlives_an_overtaken_write(struct fixture *f)
+{
+	overtake_a_write(f);
+	fixture_run_ms(f, LONG_MS + SHORT_MS);
+	fixture_crash(f, 1);
+	assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+	fixture_free(f);
+}
+
+static void late_write_ends_no_verification(void **state)
+{
+	(void)state;
+	outlives_an_overtaken_write(fixture_new(3, fixture_one_slot));
+}
+
+static void writes_put_off_no_verification(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	overtake_a_write(f);
+	for (unsigned ms = 0; ms < LONG_MS / 2; ms += 100) {
+		assert_true(fixture_is_ok(f, fixture_update(f, 1, "k", "holder", "holder")));
+		fixture_run_ms(f, 100);
+	}
+	uint64_t left_ns = fixture_reply(f, fixture_read(f, 3, "k", false))->remaining_ns;
+	assert_true(left_ns / 1000000 > LONG_MS);
+	fixture_free(f);
+}
+
+static void promise_keeps_a_reason_to_verify(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 1, 3, MSG_CONFIRM);
+	outlives_an_overtaken_write(f);
+}
+
 /* Master 3 alone has promised a stranger's ballot, and so it refuses sticky writes. */
 static void copy_with_a_higher_promise_does_not_run_out(void **state)
 {
@@ -274,6 +321,9 @@ int main(void)
 		cmocka_unit_test(loser_that_is_ruled_out_makes_room_for_the_winner),
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
+		cmocka_unit_test(late_write_ends_no_verification),
+		cmocka_unit_test(writes_put_off_no_verification),
+		cmocka_unit_test(promise_keeps_a_reason_to_verify),
 		cmocka_unit_test(copy_with_a_higher_promise_does_not_run_out),
 		cmocka_unit_test(copy_that_took_a_shorten_does_not_run_out),
 		cmocka_unit_test(copy_that_took_a_shorten_takes_over_an_extension),

@@ -333,6 +333,22 @@ static void test_wheel_validate_sees_damage(void **state)
 	expect_assert_failure(wheel_validate(&w));
 }
 
+static void test_wheel_replace_anywhere_in_a_slot(void **state)
+{
+	(void)state;
+	for (uint32_t from = 1; from <= 3; from++) {
+		start(0);
+		for (uint32_t ref = 1; ref <= 3; ref++)
+			arm(ref, 5 * MS);
+		wheel_replace(&w, from, 4);
+		wheel_validate(&w);
+		assert_false(wheel_has(&w, from));
+		assert_int_equal(wheel_pop(&w, 4 * MS), 0);
+		for (uint32_t ref = 3; ref >= 1; ref--)
+			assert_int_equal(wheel_pop(&w, 5 * MS), ref == from ? 4 : ref);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -345,6 +361,7 @@ int main(void)
 		cmocka_unit_test(test_wheel_beyond_its_reach_comes_early),
 		cmocka_unit_test(test_wheel_pause_of_hours_loses_nothing),
 		cmocka_unit_test(test_wheel_remove_anywhere_in_a_slot),
+		cmocka_unit_test(test_wheel_replace_anywhere_in_a_slot),
 		cmocka_unit_test(test_wheel_refuses_misuse),
 		cmocka_unit_test(test_wheel_time_going_back_loses_nothing),
 		cmocka_unit_test(test_wheel_agrees_with_a_list),

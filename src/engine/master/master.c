@@ -234,14 +234,12 @@ static void prolong(struct engine *e, struct lease *l, uint32_t lease_ms)
 }
 
 /* An EXTEND that names no instance also matches an attempt that has lost against one of the same
- * value and n. So it proves nothing of a promise, nor of a lock that is being verified. */
+ * value and n. So it proves nothing of a promise. */
 static void confirm_extended(struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m)
 {
-	struct lease *l = lease_at(e, ref);
-	bool unproven = (l->flags & (LEASE_UNCONFIRMED | LEASE_VERIFY)) != 0 && m->uid.n == 0;
+	if ((lease_at(e, ref)->flags & LEASE_UNCONFIRMED) && m->uid.n == 0)
+		lease_verify(e, ref);
 	lease_confirm(e, hash, ref);
-	if (unproven)
-		l->flags |= LEASE_VERIFY;
 }
 
 static bool on_extend(
@@ -398,6 +396,8 @@ static bool on_accept(
 	bool shortens = may_shorten(l, m, witness);
 	if (shortens && m->remaining_ns > (m->lease_ms + 1) * NS_PER_MS)
 		l->flags |= LEASE_SHORTENED; /* most writes with SHORTEN only renew */
+	if (shortens && (l->flags & LEASE_SHORTENED))
+		l->flags &= (uint16_t)~LEASE_VERIFY; /* its answers could bring the old end back */
 	if (shortens)
 		l->end_ns = e->now.slow_ns;
 	else if (m->remaining_ns != 0)

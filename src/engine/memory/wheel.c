@@ -84,6 +84,20 @@ void wheel_remove(struct wheel *w, uint32_t ref)
 	w->count--;
 }
 
+void wheel_replace(struct wheel *w, uint32_t from, uint32_t to)
+{
+	struct wheel_link link = *link_of(w, from);
+	CHECK(link.prev != 0 && to != 0 && to < WHEEL_HEAD);
+	*link_of(w, from) = (struct wheel_link){0};
+	*link_of(w, to) = link;
+	if (link.next != 0)
+		link_of(w, link.next)->prev = to;
+	if (link.prev & WHEEL_HEAD)
+		*head_of(w, link.prev & ~WHEEL_HEAD) = to;
+	else
+		link_of(w, link.prev)->next = to;
+}
+
 bool wheel_has(const struct wheel *w, uint32_t ref)
 {
 	return link_of(w, ref)->prev != 0;

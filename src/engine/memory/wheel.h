@@ -38,6 +38,8 @@ void wheel_init(struct wheel *w, void *base, size_t unit, size_t offset, uint64_
 void wheel_add(struct wheel *w, uint32_t ref, uint64_t deadline_ns);
 /* Take @ref out; nothing happens when it is not in. */
 void wheel_remove(struct wheel *w, uint32_t ref);
+/* Put @to in the place of @from, which must be in the wheel. */
+void wheel_replace(struct wheel *w, uint32_t from, uint32_t to);
 bool wheel_has(const struct wheel *w, uint32_t ref);
 /* Take out and return one entry whose slot has come by @now_ns; 0 when there is none. */
 uint32_t wheel_pop(struct wheel *w, uint64_t now_ns);

@@ -275,7 +275,7 @@ void lease_confirm(struct engine *e, uint64_t hash, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
 	promise_drop_answers(e, l);
-	l->flags &= (uint16_t) ~(LEASE_VERIFY | LEASE_ASKED);
+	l->flags &= (uint16_t)~LEASE_ASKED; /* a verification goes on: this message may be late */
 	if (!(l->flags & LEASE_UNCONFIRMED))
 		return;
 	/* An ABORT that was noted ends no lock, and a client may have adopted this one. */
@@ -286,11 +286,9 @@ void lease_confirm(struct engine *e, uint64_t hash, uint32_t ref)
 void lease_verify(struct engine *e, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
-	if (l->flags & LEASE_UNCONFIRMED)
-		return;
 	l->flags &= (uint16_t)~LEASE_REMINDED;
-	if (l->flags & LEASE_VERIFY) {
-		l->flags |= LEASE_ASKED;
+	if (lease_is_asked_about(l)) {
+		l->flags |= l->flags & LEASE_UNCONFIRMED ? LEASE_VERIFY : LEASE_ASKED;
 		return;
 	}
 	l->flags |= LEASE_VERIFY;
@@ -319,12 +317,7 @@ uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct b
 		memcpy(l->data + l->key_bytes, value.p, value.len);
 	l->value_bytes = (uint16_t)value.len;
 	map_slot_of(&e->table.leases, hash, ref)->value = to;
-	wheel_remove(&e->table.wheel, ref);
-	l->wheel = (struct wheel_link){0};
-	if (lease_is_asked_about(l))
-		lease_rearm(e, to);
-	else
-		wheel_add(&e->table.wheel, to, l->end_ns);
+	wheel_replace(&e->table.wheel, ref, to); /* a write puts no verification off */
 	const struct side *side = l->side == 0 ? NULL : arena_at(&e->table.arena, l->side);
 	if (side != NULL && side->probe != 0)
 		e->recovery.probes[side->probe - 1].lease = to;

@@ -25,7 +25,8 @@ void lease_end(struct engine *e, uint64_t hash, uint32_t ref);
 void lease_withdraw(struct engine *e, uint64_t hash, uint32_t ref);
 /* The promise is a lock: a majority has granted it. */
 void lease_confirm(struct engine *e, uint64_t hash, uint32_t ref);
-/* Ask the other masters, after T_promise, whether a client can still hold this lock. */
+/* Ask the other masters, after T_promise, whether a client can still hold this lock. A promise
+ * keeps that order until it is a lock. */
 void lease_verify(struct engine *e, uint32_t ref);
 /* Store another value. Returns the entry's reference, which may be new; 0: no room, and nothing has
  * changed. */

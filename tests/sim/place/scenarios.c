@@ -307,6 +307,13 @@ const struct scenario scenarios[] = {
 		.acts = ACTS{{0, A, LOCK, 1, 600}, {8, OPERATOR, ISOLATE, 3, 6}, {9, A, UPDATE, 1},
 			{30, A, EXTEND, 1, 600, .every = 140, .until = 600},
 			{620, OPERATOR, RESTART, 2}, {0}}},
+	{"late-write",
+		"an extension overtakes the write of its value; a node restarts when the first "
+		"lease is over",
+		.ms = 750, .far = 3, .faults_from_ms = 8, .faults_ms = 14, .max_lease_ms = 1500,
+		.exact = true,
+		.acts = ACTS{{0, A, LOCK, 1, 400}, {8, A, UPDATE, 1}, {9, A, EXTEND, 3, 1500},
+			{620, OPERATOR, RESTART, 2}, {0}}},
 	{"write-extend",
 		"the holder changes the value of a short lease, and extends it at another node",
 		.ms = 1400, .faults_from_ms = 9, .faults_ms = 20, .far = 2,
