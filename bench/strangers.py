@@ -126,7 +126,7 @@ def keep_others_out(node: Any) -> None:
     locks, where it puts itself."""
     try:
         for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir():
-            if (task / "comm").read_text(encoding="ascii") != "door\n":
+            if not (task / "comm").read_text(encoding="ascii").startswith("door"):
                 os.sched_setscheduler(int(task.name), os.SCHED_RR, os.sched_param(1))
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
     except PermissionError:

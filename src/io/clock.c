@@ -23,6 +23,11 @@ uint64_t clock_monotonic_ns(void)
 	return read_clock(CLOCK_MONOTONIC);
 }
 
+struct io_thread_time io_thread_time(void)
+{
+	return (struct io_thread_time){read_clock(CLOCK_THREAD_CPUTIME_ID), clock_monotonic_ns()};
+}
+
 uint64_t io_wall_us(void)
 {
 	int64_t now = (int64_t)(read_clock(CLOCK_REALTIME) / 1000);

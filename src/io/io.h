@@ -88,6 +88,11 @@ void io_clock_init(struct io_clock *c);
  * the rate of all durations) and LOCKER_TEST_WALL_OFFSET_MS are honoured when set at io_clock_init.
  */
 void io_clock_read(struct io_clock *c, struct clocks *ret);
+/* The processor time of the calling thread, and the monotonic clock. It takes a system call. */
+struct io_thread_time {
+	uint64_t cpu_ns, at_ns;
+};
+struct io_thread_time io_thread_time(void);
 /* From now on others may read the slow clock of @c in @view, which has to stay. */
 void io_clock_show(struct io_clock *c, struct io_clock_view *view);
 /* What clocks.slow of that thread would be now. Any thread; takes no lock. */

@@ -4,20 +4,18 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/list.h"
 #include "base/log.h"
 #include "io/io.h"
+#include "node/door_priority.h"
 #include "transport/sock.h"
 
 #define NO_TLS "-ERR this port speaks TLS: rediss://, redis-cli --tls\r\n"
@@ -34,9 +32,6 @@ enum {
 	RECORD_HEAD_BYTES = 5,
 	RECORD_MAX_BYTES = (1 << 14) + 256,
 	DROP_BYTES = 4096,
-	NICER = 10, /* than the threads that serve locks */
-	NICE_MAX = 19,
-	SLICE_MS = 100,
 	DROP_COSTS_MS = 10, /* of the time of a client that does not close its side but sends on */
 	SAY_EVERY_S = 10,
 	TAG_WAKE = DOOR_PORTS_MAX, /* of events; ports are below, shakes above */
@@ -397,8 +392,9 @@ static void note(struct door *d, const struct epoll_event *e)
 		hear(d, &d->shakes[e->data.u32 - TAG_SHAKES], e->events);
 }
 
-static void turn(struct door *d)
+static bool turn(void *arg)
 {
+	struct door *d = arg;
 	struct epoll_event events[EVENTS_MAX];
 	int n = epoll_wait(d->epoll_fd, events, EVENTS_MAX, wait_ms(d));
 	io_clock_read(&d->clock, &d->now);
@@ -415,36 +411,19 @@ static void turn(struct door *d)
 		accept_some(d);
 	bool asked = atomic_exchange_explicit(&d->reload, false, memory_order_acquire);
 	certificates_serve(&d->certificates, &d->now, asked);
+	return !atomic_load_explicit(&d->stop, memory_order_acquire);
 }
 
-/* Else clients that are served on the same processor wait until some handshakes are done. Since
- * Linux 6.12 a thread that wakes goes first if its slice of time is shorter, before that if it is
- * less nice. */
-static void let_shards_go_first(void)
+static void enter(void *arg)
 {
-	int nice = getpriority(PRIO_PROCESS, 0) + NICER;
-	/* struct sched_attr, whose header and <sched.h> exclude one another. */
-	const struct {
-		uint32_t size, policy;
-		uint64_t flags;
-		int32_t nice;
-		uint32_t priority;
-		uint64_t runtime, deadline, period;
-	} a = {.size = sizeof a,
-		.policy = SCHED_OTHER,
-		.nice = nice < NICE_MAX ? nice : NICE_MAX,
-		.runtime = SLICE_MS * MS};
-	(void)syscall(SYS_sched_setattr, 0, &a, 0); /* of this thread alone */
+	const struct door *d = arg;
+	d->cfg.enter(d->cfg.arg);
 }
 
 static void *serve(void *arg)
 {
 	struct door *d = arg;
-	(void)pthread_setname_np(pthread_self(), "door");
-	let_shards_go_first();
-	d->cfg.enter(d->cfg.arg);
-	while (!atomic_load_explicit(&d->stop, memory_order_acquire))
-		turn(d);
+	door_take_turns(&(struct door_turns){enter, turn, d});
 	while (!list_empty(&d->order))
 		end(d, oldest(d));
 	return NULL;

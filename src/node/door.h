@@ -31,7 +31,7 @@ struct door_config {
 	unsigned n_ports;
 	struct tls_server files; /* whose strings have to stay */
 	struct tls_counts *counts;
-	void (*enter)(void *arg); /* the new thread begins */
+	void (*enter)(void *arg); /* a new thread begins */
 	void (*wake)(void *arg);  /* it has something for door_next() */
 	void *arg;
 };

@@ -230,14 +230,26 @@ class Storm(Tls):
         cluster[1].resume()
         cluster.close()
 
-    def test_handshakes_let_those_go_first_who_are_served(self):
-        """Clients on the same processor waited until a handshake was done."""
+    def test_only_a_crowd_of_handshakes_gives_way(self) -> None:
+        """The dangers: on a busy machine a holder is not back before its lease ends; or strangers hold up all locks."""
         cluster = self.cluster()
-        nice = {}
-        for task in pathlib.Path(f"/proc/{cluster[1].process.pid}/task").iterdir():
-            name, _, fields = (task / "stat").read_text().partition("(")[2].rpartition(")")
-            nice[name] = int(fields.split()[16])
-        self.assertGreater(nice["door"], nice["shard-0"])
+        host, port = cluster[1].tls_address.split(":")
+        context = ssl.create_default_context(cafile=self.cacert)
+
+        def nice_after_a_handshake() -> dict[str, int]:
+            with context.wrap_socket(socket.create_connection((host, int(port)), 60), server_hostname=host) as client:
+                client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                client.sendall(b"PING\r\n")
+                self.assertEqual(client.recv(7), b"+PONG\r\n")
+            nice = {}
+            for task in pathlib.Path(f"/proc/{cluster[1].process.pid}/task").iterdir():
+                name, _, fields = (task / "stat").read_text().partition("(")[2].rpartition(")")
+                nice[name] = int(fields.split()[16])
+            return nice
+        few = nice_after_a_handshake()
+        self.assertEqual((few["door"], few.get("door-crowd")), (few["shard-0"], None))
+        eventually(lambda: "door-crowd" in nice_after_a_handshake(), "a crowd", timeout=120, pause=0)
+        self.assertGreater(nice_after_a_handshake()["door-crowd"], few["shard-0"])
         cluster.close()
 
     def test_nobody_is_shaken_hands_with_who_has_given_up(self):
