@@ -494,21 +494,17 @@ bool members_settled(const struct members *m)
 	return c->epoch != 0;
 }
 
-/* The next epoch needs a majority that has accepted it, and votes in it need a blocking set that
- * has moved on. Half of an even number of masters may have missed all that but the proposal. */
+/* A decided change has a majority that has accepted it, although none of them may know of the
+ * decision. Each blocking set of the others has one of these. */
 bool members_may_be_behind(const struct members *m)
 {
 	const struct membership *c = &m->reg.committed;
-	unsigned heard = 0, unaware = 0;
+	unsigned unaware = 0;
 	for (unsigned i = 0; i < c->n_masters; i++) {
 		const struct members_peer *p = &m->peers[c->masters[i].id];
-		if (c->masters[i].id == m->self || p->epoch == 0 || p->epoch > c->epoch)
-			continue;
-		heard++;
-		unaware += p->accepted_none;
+		unaware += p->accepted_none && p->epoch <= c->epoch;
 	}
-	bool sure = heard >= plan_majority(c) || unaware > c->n_masters - plan_majority(c);
-	return m->forgetful && !sure;
+	return members_abstains(m) && unaware <= c->n_masters - plan_majority(c);
 }
 
 const struct members_peer *members_peer(const struct members *m, uint8_t node)

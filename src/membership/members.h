@@ -121,8 +121,8 @@ bool members_take_message(struct members *m, uint8_t *ret_to, struct config_msg 
 const struct membership *members_current(const struct members *m);
 /* All its masters are in sync with it, as far as is known here. */
 bool members_settled(const struct members *m);
-/* This node has lost its register, and may have voted on locks in a later epoch than it knows. The
- * latest one that it knows may not be durable yet: ask when no write is pending. */
+/* This node has lost its register, and may have voted or reported in a later epoch than it knows.
+ * The latest one that it knows may not be durable yet: ask when no write is pending. */
 bool members_may_be_behind(const struct members *m);
 /* The sequence of members_set() is over, once; @error: "" or why, as SETNODES answers it. */
 bool members_take_result(struct members *m, char error[MEMBERS_ERROR_MAX_BYTES]);

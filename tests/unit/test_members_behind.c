@@ -35,7 +35,6 @@ static void half_of_four_that_has_accepted_is_too_few(void **state)
 	lose_file_of(4, 1);
 	assert_true(is_behind_after_meeting(3));
 	assert_true(is_behind_after_meeting(4));
-	assert_false(is_behind_after_meeting(2)); /* so no blocking set had moved on */
 }
 
 static void one_of_two_that_has_accepted_is_too_few(void **state)
@@ -69,16 +68,31 @@ static void proposal_of_a_replica_holds_up_nobody(void **state)
 	assert_false(is_behind_after_meeting(2));
 }
 
-/* Nodes that keep no files all abstain, and nobody finishes the change. */
-static void majority_is_enough_although_it_abstains(void **state)
+/* Danger: master 2 counts what master 1 has reported in epoch 2, while that one votes in epoch 1
+ * again. Master 2 lacks those locks, and the next change loses them. */
+static void majority_that_has_accepted_is_too_few(void **state)
 {
 	(void)state;
-	world(3, 0, 3);
-	decide_untold(3, "\1\2", NULL);
-	lose_file_of(3, 1);
-	lose_file_of(3, 3);
-	assert_true(is_behind_after_meeting(2));
-	assert_false(is_behind_after_meeting(3));
+	world(5, 0, 5);
+	decide_untold(5, "\1\2\3\4", NULL);
+	lose_file_of(5, 1);
+	for (unsigned other = 3; other <= 5; other++)
+		assert_true(is_behind_after_meeting(other));
+}
+
+static void wait_ends_when_the_change_is_repeated(void **state)
+{
+	(void)state;
+	world(5, 0, 5);
+	decide_untold(5, "\1\2\3\4", NULL);
+	lose_file_of(5, 1);
+	for (unsigned other = 2; other <= 4; other++)
+		assert_true(is_behind_after_meeting(other));
+	down(5);
+	begin(2, "\1\2\3\4", NULL);
+	later(SEC);
+	assert_int_equal(members_current(w.m[1])->epoch, 2);
+	assert_false(members_may_be_behind(w.m[1]));
 }
 
 static void master_with_its_file_waits_for_nobody(void **state)
@@ -96,7 +110,8 @@ int main(void)
 		cmocka_unit_test(one_of_two_that_has_accepted_is_too_few),
 		cmocka_unit_test(blocking_set_is_enough_without_a_proposal),
 		cmocka_unit_test(proposal_of_a_replica_holds_up_nobody),
-		cmocka_unit_test(majority_is_enough_although_it_abstains),
+		cmocka_unit_test(majority_that_has_accepted_is_too_few),
+		cmocka_unit_test(wait_ends_when_the_change_is_repeated),
 		cmocka_unit_test(master_with_its_file_waits_for_nobody),
 	};
 	return cmocka_run_group_tests(tests, NULL, world_end);
