@@ -159,7 +159,7 @@ unit_tests = [
     ['times', files('test_times.c'), [client_world, shard_dep]],
     ['options', files('test_options.c'), [node_dep]],
     ['tls_files', files('test_tls_files.c'), [node_dep]],
-    ['door_priority', files('test_door_priority.c'), [node_dep]],
+    ['door_priority', files('test_door_priority.c', '../../src/node/door_priority.c'), [base_dep, threads]],
     ['restart', files('test_restart.c'), [node_dep]],
     ['state_file', files('test_state_file.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
     ['state_check', files('test_state_check.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
