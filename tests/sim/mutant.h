@@ -49,6 +49,8 @@ enum mutant {
 	MUTANT_CEILING_DENIES,   /* ... or refuses a release that has removed its copy */
 	MUTANT_CEILING_REFUSES,  /* its CEIL ends an attempt before the others say HELD */
 	MUTANT_LIMIT_REFUSES,    /* so does the LIMIT of a master with a full table */
+	MUTANT_LIMIT_AWAITS,     /* an attempt goes on beside a blocking set of full tables */
+	MUTANT_LIMIT_DECIDES,    /* a master with a full table decides a split */
 	MUTANT_REDLOCK_AWAITS,   /* a release that another node has finished waits for all */
 	MUTANT_RELEASE_AWAITS,   /* a half done release waits for an answer that is lost */
 	MUTANT_RELEASE_QUITS,    /* ... or ends before the last copy has answered */
@@ -161,19 +163,22 @@ enum mutant {
 	MUTANT_REMIND_LENGTHENS,  /* a queue owner takes over later ends when a waiter reminds it */
 	MUTANT_OWNER_SILENT,      /* a master that has lost its power keeps its queues */
 	/* promises, 2.11 */
-	MUTANT_QUERY_ONE,        /* one master is enough to delete a promise */
-	MUTANT_QUERY_UNSEALED,   /* ... though it may grant it yet, and T_promise is short */
-	MUTANT_QUERY_SHADOW,     /* a shadow is no holder */
-	MUTANT_QUERY_RESYNC,     /* nor is a master that knows nothing */
-	MUTANT_QUERY_TRUSTED,    /* a promise that its coordinator confirms is not verified */
-	MUTANT_QUERY_FORGETS,    /* the deletion keeps no floor */
-	MUTANT_QUERY_NEVER,      /* nobody asks, and no abort is sent */
-	MUTANT_DOUBT_UNASKED,    /* a doubt about several instances is not verified */
-	MUTANT_DOUBT_LAST_ONLY,  /* it ends although one of them is held */
-	MUTANT_DOUBT_HASTY,      /* a master is active before it has verified its doubts */
-	MUTANT_VERIFY_SHORT,     /* a verification takes over no later end */
-	MUTANT_VERIFY_DROPPED,   /* ... or ends with a late CONFIRM or write */
-	MUTANT_PASS_ON_NEVER,    /* the promise of a coordinator that died stays where it is */
+	MUTANT_QUERY_ONE,         /* one master is enough to delete a promise */
+	MUTANT_QUERY_UNSEALED,    /* ... though it may grant it yet, and T_promise is short */
+	MUTANT_QUERY_SHADOW,      /* a shadow is no holder */
+	MUTANT_QUERY_RESYNC,      /* nor is a master that knows nothing */
+	MUTANT_QUERY_TRUSTED,     /* a promise that its coordinator confirms is not verified */
+	MUTANT_QUERY_FORGETS,     /* the deletion keeps no floor */
+	MUTANT_QUERY_NEVER,       /* nobody asks, and no abort is sent */
+	MUTANT_DOUBT_UNASKED,     /* a doubt about several instances is not verified */
+	MUTANT_DOUBT_LAST_ONLY,   /* it ends although one of them is held */
+	MUTANT_DOUBT_HASTY,       /* a master is active before it has verified its doubts */
+	MUTANT_VERIFY_SHORT,      /* a verification takes over no later end */
+	MUTANT_VERIFY_DROPPED,    /* ... or ends with a late CONFIRM or write */
+	MUTANT_VERIFY_SHORTENED,  /* a verification outlasts a SHORTEN */
+	MUTANT_VERIFY_LOCKS_ONLY, /* a promise forgets a reason to verify */
+	MUTANT_VERIFY_PUT_OFF,    /* each write puts a verification off */
+	MUTANT_PASS_ON_NEVER,     /* the promise of a coordinator that died stays where it is */
 	MUTANT_PASS_ON_VERIFIED, /* a master that verifies a young lock does not pass its vote on */
 	/* restart, 2.8 */
 	MUTANT_RESTART_VOTES,        /* a restarted master votes at once, with nothing */
@@ -249,6 +254,7 @@ enum mutant {
 	MUTANT_CONFIG_VOLATILE, /* a promise about the next configuration is not written */
 	MUTANT_ABSTAINS_ON,     /* a master that has lost its file makes no empty change */
 	MUTANT_FORGETFUL_ASKS,  /* a master without a file learns from those that missed a change */
+	MUTANT_ABSTAINER_ASKS,  /* a master that abstains learns beside an accepted change */
 	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
 	MUTANT_ABSTAINER_VOUCHES, /* a master that still abstains counts for one that has lost its
 				     file */
