@@ -301,31 +301,6 @@ static void test_map_agrees_with_a_list(void **state)
 	run_model(2, true, 30000);
 }
 
-static void test_map_clear_keeps_memory_and_forgets(void **state)
-{
-	(void)state;
-	struct map m;
-	void *mem = map_new(&m, 5000);
-	struct prng r;
-	size_t used = 0;
-	for (unsigned round = 0; round < 4; round++) {
-		prng_seed(&r, round);
-		for (uint64_t i = 0; i < 5000; i++)
-			assert_int_equal(map_insert(&m, prng_next(&r), i), 0);
-		map_validate(&m);
-		assert_true(map_used_bytes(&m) >= used);
-		used = map_used_bytes(&m);
-		map_clear(&m);
-		map_validate(&m);
-		assert_int_equal(m.count, 0);
-		assert_true(map_used_bytes(&m) > 5000 * sizeof(struct map_slot));
-		prng_seed(&r, round);
-		for (uint64_t i = 0; i < 5000; i++)
-			assert_null(map_find(&m, prng_next(&r)));
-	}
-	free(mem);
-}
-
 enum { SCANNED = 3000 };
 
 struct scan {
@@ -513,7 +488,6 @@ int main(void)
 		cmocka_unit_test(test_map_holds_a_part_of_the_range),
 		cmocka_unit_test(test_map_overfull_refuses_and_stays_whole),
 		cmocka_unit_test(test_map_agrees_with_a_list),
-		cmocka_unit_test(test_map_clear_keeps_memory_and_forgets),
 		cmocka_unit_test(test_map_scan_sees_everything_once),
 		cmocka_unit_test(test_map_scan_misses_nothing_while_splitting),
 		cmocka_unit_test(test_map_scan_takes_any_cursor),

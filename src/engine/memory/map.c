@@ -83,16 +83,6 @@ static void clear_tags(struct map *m, uint32_t segment)
 	m->seg_count[segment] = 0;
 }
 
-void map_clear(struct map *m)
-{
-	m->depth = 0;
-	m->n_segments = 1;
-	m->count = 0;
-	m->dir[0] = 0;
-	m->seg_depth[0] = 0;
-	clear_tags(m, 0);
-}
-
 /* Not inlined: few searches come here. Entries may have passed all groups, so one lap ends it. */
 __attribute__((noinline)) struct map_slot *map_search(
 	const struct map *m, uint64_t hash, size_t group, unsigned mask)

@@ -47,8 +47,6 @@ struct map {
 size_t map_memory_bytes(uint64_t max_entries, unsigned parts);
 /* @mem: zeroed, 64-byte aligned, map_memory_bytes(max_entries, parts) long. */
 void map_init(struct map *m, void *mem, uint64_t max_entries, unsigned parts);
-/* Empty it in O(directory), keeping the memory for reuse. */
-void map_clear(struct map *m);
 
 /* Reports use stored hashes as cursors, and cursor 0 is the end. */
 static inline uint64_t map_stored_hash(uint64_t hash)
