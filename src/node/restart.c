@@ -2,6 +2,9 @@
 
 #include "engine/engine.h"
 
+/* In attempt times: enough for a million leases, and the repairs after them. */
+enum { LEARN_ATTEMPTS = 10 };
+
 void restart_init(struct restart *r, const struct restart_config *cfg)
 {
 	*r = (struct restart){
@@ -15,6 +18,8 @@ void restart_init(struct restart *r, const struct restart_config *cfg)
 			   engine_quarantine_ns(cfg->max_lease_ms, cfg->attempt_ms, cfg->drift_ppm),
 		.loaded_n = cfg->loaded_n,
 	};
+	uint64_t learn_ns = (uint64_t)LEARN_ATTEMPTS * cfg->attempt_ms * 1000000;
+	r->learn_ns = learn_ns < r->vote_ns - r->ask_ns ? learn_ns : r->vote_ns - r->ask_ns;
 	/* As a loss of memory, but for the leases that there were. */
 	r->free_ns = r->vote_ns;
 	bool ends = cfg->kind == RESTART_STOPPED || cfg->kind == RESTART_KEPT;
@@ -63,6 +68,24 @@ static enum restart_action vote_above(
 	return RESTART_VOTE;
 }
 
+/* A majority has gone on without this master. Whoever restarts one node after the other goes on
+ * when it is active, so it gets the time to learn their locks, however late it asks. */
+static bool needs_time(const struct restart *r, const struct restart_news *news)
+{
+	return r->status == NODE_QUARANTINE && news->others_vote &&
+	       r->vote_ns < news->slow_ns + r->learn_ns;
+}
+
+static enum restart_action ask(struct restart *r, const struct restart_news *news)
+{
+	if (needs_time(r, news))
+		r->vote_ns = news->slow_ns + r->learn_ns;
+	r->status = NODE_RESYNC;
+	if (r->kind == RESTART_KEPT)
+		r->kind = RESTART_STOPPED; /* what it learns takes the place of that */
+	return RESTART_ASK;
+}
+
 static enum restart_action next_forgetful(
 	struct restart *r, const struct restart_news *news, uint64_t *ret_n)
 {
@@ -71,16 +94,14 @@ static enum restart_action next_forgetful(
 		r->status = NODE_ACTIVE;
 		return RESTART_VOTE;
 	}
+	if (news->slow_ns >= r->vote_ns && needs_time(r, news))
+		return ask(r, news);
 	if (news->slow_ns >= r->vote_ns)
 		return vote_above(r, news, r->loaded_n != 0 ? r->loaded_n : news->wall_n, ret_n);
 	if (news->may_be_behind)
 		return RESTART_WAIT;
-	if (r->status == NODE_QUARANTINE && !r->alone && news->slow_ns >= r->ask_ns) {
-		r->status = NODE_RESYNC;
-		if (r->kind == RESTART_KEPT)
-			r->kind = RESTART_STOPPED; /* what it learns takes the place of that */
-		return RESTART_ASK;
-	}
+	if (r->status == NODE_QUARANTINE && !r->alone && news->slow_ns >= r->ask_ns)
+		return ask(r, news);
 	return RESTART_WAIT;
 }
 

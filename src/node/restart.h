@@ -26,8 +26,9 @@ struct restart {
 	uint64_t ask_ns;   /* end of T_wait */
 	uint64_t free_ns;  /* STOPPED, KEPT: what it voted for has ended, if the file is the last
 			    * one */
-	uint64_t vote_ns;  /* end of D_Q. All on the slow clock */
+	uint64_t vote_ns;  /* end of D_Q, or of learn_ns. All on the slow clock */
 	uint64_t loaded_n; /* ceiling of the state file; 0: it tells none */
+	uint64_t learn_ns; /* so long it may ask at least, beside a majority that votes */
 };
 
 struct restart_config {
@@ -72,7 +73,8 @@ bool restart_changed(struct restart *r);
 void restart_longer(struct restart *r, uint64_t more_ns);
 /* On the slow clock: when restart_next() may say something else, if nothing happens before. */
 uint64_t restart_due_ns(const struct restart *r);
-/* On the slow clock: when it votes at the latest, whatever the others know. */
+/* On the slow clock: when it votes at the latest, whatever the others know. If it has not begun to
+ * ask yet, learn_ns may come on top. */
 uint64_t restart_latest_ns(const struct restart *r, bool all_heard);
 /* A master stops before it votes: what it has forgotten lasts for *@ret_ns at most. False: nobody
  * can tell. */

@@ -249,7 +249,7 @@ static void report_behind(struct node *n, const struct clocks *now)
 	n->report_at = now->mclk + REPORT_MS * MS;
 	tell_status(n, NODE_QUARANTINE, 0, now->mclk + left_ns, now->mclk + left_ns);
 	log_warn("quarantine: this node may have forgotten a change of the masters, and too few "
-		 "others rule that out. It votes in %.0f s at the latest. If there was such a "
+		 "others rule that out. It waits for %.0f s more at most. If there was such a "
 		 "change, stop it and start it with a new id",
 		(double)left_ns / (double)SEC);
 }

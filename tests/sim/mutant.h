@@ -178,6 +178,7 @@ enum mutant {
 	MUTANT_VERIFY_SHORTENED,  /* a verification outlasts a SHORTEN */
 	MUTANT_VERIFY_LOCKS_ONLY, /* a promise forgets a reason to verify */
 	MUTANT_VERIFY_PUT_OFF,    /* each write puts a verification off */
+	MUTANT_VERIFY_RENEWED,    /* so does a renewal with SHORTEN */
 	MUTANT_PASS_ON_NEVER,     /* the promise of a coordinator that died stays where it is */
 	MUTANT_PASS_ON_VERIFIED, /* a master that verifies a young lock does not pass its vote on */
 	/* restart, 2.8 */
@@ -255,6 +256,7 @@ enum mutant {
 	MUTANT_ABSTAINS_ON,     /* a master that has lost its file makes no empty change */
 	MUTANT_FORGETFUL_ASKS,  /* a master without a file learns from those that missed a change */
 	MUTANT_ABSTAINER_ASKS,  /* a master that abstains learns beside an accepted change */
+	MUTANT_LATE_UNLEARNED,  /* ... or is active after D_Q without having learned */
 	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
 	MUTANT_ABSTAINER_VOUCHES, /* a master that still abstains counts for one that has lost its
 				     file */

@@ -10,12 +10,13 @@
 enum { HOLDER_NODE = 3, SHORT_MS = 2500, LONG_MS = 10000, HELD_MS = 10000 };
 
 /* OP_UPDATE is SET k v IFEQ v PX. */
-static bool renew(struct fixture *f, unsigned node, enum op_kind how, uint32_t ttl_ms)
+static bool renew_from(
+	struct fixture *f, unsigned node, enum op_kind how, const char *value, uint32_t ttl_ms)
 {
 	uint64_t tag = fixture_op(f, node,
 		(struct op_request){.kind = how,
 			.key = bytes_str("k"),
-			.value = bytes_str("holder"),
+			.value = bytes_str(value),
 			.new_value = bytes_str("holder"),
 			.ttl_ms = ttl_ms,
 			.has_ttl = true,
@@ -23,6 +24,11 @@ static bool renew(struct fixture *f, unsigned node, enum op_kind how, uint32_t t
 	while (fixture_result(f, tag) == NULL)
 		fixture_run_ms(f, 1);
 	return fixture_is_ok(f, tag);
+}
+
+static bool renew(struct fixture *f, unsigned node, enum op_kind how, uint32_t ttl_ms)
+{
+	return renew_from(f, node, how, "holder", ttl_ms);
 }
 
 static void outlives_a_restart(struct fixture *f, unsigned node, enum op_kind how, uint32_t ttl_ms)
@@ -228,6 +234,31 @@ static void writes_put_off_no_verification(void **state)
 	fixture_free(f);
 }
 
+/* The late write comes with SHORTEN, and its lease is shorter than T_promise. Where the end of the
+ * copy falls in a slot of the timer wheel depends on the lease. */
+static void renewal_puts_off_no_verification(void **state)
+{
+	(void)state;
+	for (uint32_t ttl_ms = 1500; ttl_ms < 1564; ttl_ms++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_lock_ok(f, 2, "k", "before", ttl_ms);
+		for (unsigned i = 0; i < 8; i++) {
+			assert_true(fixture_is_ok(f, fixture_extend(f, 2, "k", "before", ttl_ms)));
+			fixture_run_ms(f, 400);
+		}
+		fixture_delay(f, 1, 3, MSG_ACCEPT);
+		assert_true(renew_from(f, 1, OP_UPDATE, "before", ttl_ms));
+		assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+		fixture_run_ms(f, 100);
+		fixture_let_go(f);
+		f->way_ms[3][1] = f->way_ms[3][2] = 10;
+		fixture_run_ms(f, ttl_ms + 100);
+		fixture_crash(f, 1);
+		assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+		fixture_free(f);
+	}
+}
+
 static void promise_keeps_a_reason_to_verify(void **state)
 {
 	(void)state;
@@ -323,6 +354,7 @@ int main(void)
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
 		cmocka_unit_test(late_write_ends_no_verification),
 		cmocka_unit_test(writes_put_off_no_verification),
+		cmocka_unit_test(renewal_puts_off_no_verification),
 		cmocka_unit_test(promise_keeps_a_reason_to_verify),
 		cmocka_unit_test(copy_with_a_higher_promise_does_not_run_out),
 		cmocka_unit_test(copy_that_took_a_shorten_does_not_run_out),

@@ -275,6 +275,43 @@ static void test_restart_of_a_master_that_seems_new_waits_for_its_votes(void **s
 	assert_int_equal(restart_next(&r, &news, &n), RESTART_ASK);
 }
 
+static void assert_learns_from(uint64_t slow_ns, bool may_be_behind)
+{
+	struct restart r = start(RESTART_EMPTY);
+	uint64_t n = 0;
+	struct restart_news news = at(slow_ns - 1);
+	news.others_vote = news.others_tell = news.may_be_behind = true;
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_WAIT);
+	news.slow_ns = slow_ns;
+	news.may_be_behind = may_be_behind;
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_ASK);
+	news.slow_ns = slow_ns + 10 * SEC - 1;
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_WAIT);
+	news.slow_ns++;
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_VOTE);
+}
+
+/* The danger: it is active with an empty table, the next master is restarted, and all holders lose
+ * their locks. */
+static void test_restart_learns_however_late_it_asks(void **state)
+{
+	(void)state;
+	uint64_t end_ns = start(RESTART_EMPTY).vote_ns;
+	assert_learns_from(end_ns, true);
+	assert_learns_from(end_ns - MS, false);
+}
+
+static void test_restart_waits_no_longer_where_its_vote_is_needed(void **state)
+{
+	(void)state;
+	struct restart r = start(RESTART_EMPTY);
+	uint64_t n = 0;
+	struct restart_news news = at(r.vote_ns);
+	news.others_tell = news.may_be_behind = true;
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_VOTE);
+	assert_int_equal(n, sample.loaded_n);
+}
+
 /* Its process is older than T_wait. */
 static void test_restart_of_a_joined_master_asks_at_once(void **state)
 {
@@ -399,6 +436,8 @@ int main(void)
 		cmocka_unit_test(test_restart_with_an_old_copy_of_the_file_waits_like_any_other),
 		cmocka_unit_test(test_restart_of_a_master_that_seems_new_waits_for_its_votes),
 		cmocka_unit_test(test_restart_of_a_joined_master_asks_at_once),
+		cmocka_unit_test(test_restart_learns_however_late_it_asks),
+		cmocka_unit_test(test_restart_waits_no_longer_where_its_vote_is_needed),
 		cmocka_unit_test(test_restart_after_an_orderly_stop_waits_for_the_leases_of_then),
 		cmocka_unit_test(test_restart_after_an_orderly_stop_needs_everybodys_word),
 		cmocka_unit_test(test_restart_after_an_orderly_stop_hears_the_others_out),

@@ -398,13 +398,14 @@ static bool on_accept(
 		l->flags |= LEASE_SHORTENED; /* most writes with SHORTEN only renew */
 	if (shortens && (l->flags & LEASE_SHORTENED))
 		l->flags &= (uint16_t)~LEASE_VERIFY; /* its answers could bring the old end back */
+	uint64_t old_end_ns = l->end_ns;
 	if (shortens)
 		l->end_ns = e->now.slow_ns;
 	else if (m->remaining_ns != 0)
 		last_until(l, e->now.slow_ns + m->remaining_ns);
 	if (m->lease_ms != 0)
 		prolong(e, l, m->lease_ms);
-	if (shortens)
+	if (l->end_ns < old_end_ns) /* a renewal puts no verification off */
 		lease_rearm(e, moved);
 	lease_confirm(e, hash, moved);
 	reply->verdict = VERDICT_ACK;

@@ -165,7 +165,7 @@ static void lock_free_key(struct world *w, unsigned k)
 
 /* ---- the members ---- */
 
-/* No script loses a state file before its change is decided: so no SETNODES is left half made. */
+/* Operators repeat a SETNODES that has failed: so none is left half made. */
 static void abstentions_end(struct world *w)
 {
 	uint64_t until = w->now + SEC;
