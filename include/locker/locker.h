@@ -134,8 +134,8 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  *
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
  * borrow one that is idle. If their answer is late there, it is closed, also for commands that have
- * come since. A node at --max-clients may let a client with an empty name connect, and refuse its
- * commands: that one borrows nothing. */
+ * come since. A slow answer holds up the extensions behind it; at the next node its key goes last.
+ */
 
 struct locker_client;
 
@@ -197,9 +197,9 @@ LOCKER_API enum locker_outcome locker_client_secure(
 	struct locker_client *client, const struct locker_security *security);
 
 /* Waits until what was freed before is given back to the nodes (for one connect timeout at most,
- * and never longer than 2 s), calls back what is on its way with LOCKER_CLOSED, and frees the
- * client. LOCKER_USAGE, and nothing happens: locks, elections or observers of it are not freed yet,
- * or this is one of its callbacks. NULL is fine. */
+ * and never longer than 2 s; a silent node leaves half of that to the next one), calls back what is
+ * on its way with LOCKER_CLOSED, and frees the client. LOCKER_USAGE, and nothing happens: locks,
+ * elections or observers of it are not freed yet, or this is one of its callbacks. NULL is fine. */
 LOCKER_API enum locker_outcome locker_client_free(struct locker_client *client);
 
 /* The address of the node in use (or to be tried next), as it was given: at most @bytes with the
@@ -403,7 +403,8 @@ LOCKER_API enum locker_outcome locker_acquire_async(
 
 /* Let the lease end @ttl_ms from now, and never earlier than before. For locks that are not
  * extended by themselves. LOCKER_LOST: not held. LOCKER_NOTOWNER, LOCKER_NOTFOUND: the lock is
- * gone. After all others it stands as before. */
+ * gone. After all others it stands as before. A node that does not answer is left for the next one
+ * after half of the remaining lease at most. */
 LOCKER_API enum locker_outcome locker_extend(
 	struct locker_lock *lock, int64_t ttl_ms, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_extend_async(

@@ -15,7 +15,6 @@ enum {
 	CONNECT_TLS_DEFAULT_MS = 3000, /* many may shake hands at once */
 	ANSWER_DEFAULT_MS = 3000,
 	CALL_DEFAULT_MS = 10000,
-	LINGER_MAX_MS = 2000,
 	TIMEOUT_MAX_MS = 24 * 3600 * 1000,
 	HANDSHAKES_PER_TURN = 4, /* steps of them: some take as long as a hundred answers */
 };
@@ -375,23 +374,6 @@ static bool open_descriptors(struct locker_client *c)
 	       epoll_ctl(c->epoll_fd, EPOLL_CTL_ADD, c->wake_fd, &wake_event) == 0;
 }
 
-static void linger_over(struct locker_client *c, struct timer *t)
-{
-	c->given_back = true;
-	pthread_cond_broadcast(&c->changed);
-}
-
-/* To close a connection with answers unread would take back what was sent. */
-static void linger(struct locker_client *c)
-{
-	c->given_back = c->background == 0;
-	int64_t most_ns = LINGER_MAX_MS * NS_PER_MS;
-	timer_set(&c->timers, &c->linger,
-		c->now_ns + (c->connect_ns < most_ns ? c->connect_ns : most_ns));
-	client_wait(c, &c->given_back);
-	timer_cancel(&c->timers, &c->linger);
-}
-
 enum locker_outcome client_new(const struct locker_client_options *options,
 	struct client_clock clock, struct locker_client **ret)
 {
@@ -407,7 +389,6 @@ enum locker_outcome client_new(const struct locker_client_options *options,
 	c->clock = clock;
 	c->clock.read(c->clock.context, &c->now);
 	c->sleep_until_ns = NEVER_NS;
-	c->linger.fire = linger_over;
 	c->borrow.fire = borrow_fire;
 	enum locker_outcome outcome =
 		take_options(c, options) ? take_nodes(c, options->nodes) : LOCKER_USAGE;
@@ -473,7 +454,9 @@ enum locker_outcome locker_client_free(struct locker_client *client)
 		client_unlock(client);
 		return LOCKER_USAGE;
 	}
-	linger(client);
+	linger_begin(client);
+	client_wait(client, &client->given_back);
+	timer_cancel(&client->timers, &client->linger);
 	client->closing = true;
 	wake(client);
 	client_unlock(client);

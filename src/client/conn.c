@@ -421,7 +421,8 @@ void conn_dial_anew(struct conn *conn)
 		retire(conn);
 }
 
-void conn_leave_node(const struct conn *conn)
+/* It has not answered in time: later requests of the other lanes do not wait for it, too. */
+static void leave_node(const struct conn *conn)
 {
 	const struct locker_client *c = conn->client;
 
@@ -476,6 +477,25 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	hand_over(conn, what);
 }
 
+void conn_time_out(struct conn *conn)
+{
+	leave_node(conn);
+	conn_fail(conn, LOCKER_CONNECT, "no answer in time");
+}
+
+/* A node at --max-clients greets a local client that sets no name, but only lets it look. Who needs
+ * more sets even an empty name, and so is refused while it can still go elsewhere. */
+static const char *name_to_set(const struct conn *conn)
+{
+	const char *name = conn->client->name;
+	bool looks = conn->lane == LANE_RAW || conn->lane == LANE_PULSE ||
+		     (!list_empty(&conn->queued) &&
+			     container_of(conn->queued.next, struct request, link)->command.verb ==
+				     LOCKER_LAG);
+
+	return *name == '\0' && looks ? NULL : name;
+}
+
 void conn_greet(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
@@ -483,7 +503,7 @@ void conn_greet(struct conn *conn)
 
 	conn->state = CONN_GREETING;
 	conn->greeted = false;
-	const char *why = credentials_greet(c->credentials, c->name, &conn->out);
+	const char *why = credentials_greet(c->credentials, name_to_set(conn), &conn->out);
 	if (why)
 		conn_fail(conn, LOCKER_REFUSED, "no password to log in with: %s", why);
 	else if (lane_is_direct(conn->lane) && resp_command(&conn->out, 1, &threads) < 0)

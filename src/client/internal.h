@@ -98,9 +98,10 @@ struct locker_client {
 	struct list conns;
 	struct conn *dead;
 	struct list callbacks;
-	size_t owned;      /* locks, elections and observers */
-	size_t background; /* requests that give back what nobody wants any more */
-	bool given_back;   /* all of that, or nobody waits for it longer */
+	size_t owned;        /* locks, elections and observers */
+	size_t background;   /* requests that give back what nobody wants any more */
+	bool given_back;     /* all of that, or nobody waits for it longer */
+	size_t lingered_for; /* background, when locker_client_free() began */
 	struct timer linger;
 	struct timer borrow; /* runs while requests wait for a connection of LANE_KEEP */
 	bool no_async;       /* a node knows no LOCK ... ASYNC: it is of an older version */
@@ -132,7 +133,7 @@ enum locker_outcome client_new(const struct locker_client_options *options,
  * anything else, and what waits is to hold up nothing. */
 enum lane {
 	LANE_ASK,
-	LANE_KEEP,    /* extensions and releases */
+	LANE_KEEP,    /* extensions, releases, and repeated updates of a lock */
 	LANE_PULSE,   /* is this very node alive? */
 	LANE_WAIT,    /* one command that blocks for each connection */
 	LANE_RAW,     /* locker_ask(): one command that may block, and replies of any size */
@@ -190,6 +191,8 @@ struct request {
 	bool unsure; /* an earlier try may have taken effect */
 	bool moved;  /* a connection has ended under it, or the node its wait */
 	bool stands; /* the node has taken it up, and will say more */
+	bool of_lock;  /* UPDATE: no extension of its lock goes out before it is settled */
+	bool settles;  /* it repeats one that has ended UNKNOWN */
 	bool unwanted; /* leave as soon as it stands */
 	bool twice;    /* two answers are due */
 	uint8_t text[];
@@ -199,6 +202,9 @@ struct request {
  * NULL: out of memory, and @done is not called. */
 struct request *request_submit(struct locker_client *c, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
+/* The same for the UPDATE of a lock. */
+struct request *request_update(struct locker_client *c, const struct locker_command *command,
+	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
 /* Follow a key until request_cancel(). @done: no node can be followed, or knows how. */
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context);
@@ -316,8 +322,8 @@ void conn_dial_anew(struct conn *conn);
 /* The node cannot serve @r: later requests go elsewhere too, while this connection serves what it
  * has. */
 void conn_pass_over(struct conn *conn, struct request *r);
-/* It has not answered in time: later requests of the other lanes do not wait for it, too. */
-void conn_leave_node(const struct conn *conn);
+/* An answer is overdue: the requests go on at the next node. */
+void conn_time_out(struct conn *conn);
 /* @v is the greeting. False: the connection has failed. */
 bool conn_greeted(struct conn *conn, const struct resp_value *v);
 void conn_connect(struct conn *conn);
@@ -338,9 +344,14 @@ bool conn_can_lend(const struct conn *conn);
 struct conn *conn_find_lender(const struct locker_client *c);
 void borrow_fire(struct locker_client *c, struct timer *t);
 
+/* ---- the end of a client ---- */
+
+/* Sets @c->given_back when the requests in the background are done, or their time is over. */
+void linger_begin(struct locker_client *c);
+
 /* ---- logging in ---- */
 
-/* Write the greeting of @k (NULL: nobody) to @out; @name "": none. NULL, or what is wrong. */
+/* Write the greeting of @k (NULL: nobody) to @out; @name NULL: none. NULL, or what is wrong. */
 const char *credentials_greet(const struct credentials *k, const char *name, struct buf *out);
 /* Does this error say that another user or password is needed? */
 bool credentials_refused(struct bytes error);

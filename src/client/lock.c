@@ -218,16 +218,19 @@ static struct locker_command update_of(const struct locker_lock *l)
 }
 
 /* LOCKER_OK or LOCKER_MEMORY; @hearer is kept on success only. */
-static enum locker_outcome send(struct locker_lock *l, const struct locker_command *command,
-	int64_t timeout_ns, int64_t answer_ns, request_fn done, struct hearer *hearer)
+static enum locker_outcome await(struct locker_lock *l, struct request *r, struct hearer *hearer)
 {
-	struct request *r = request_submit(l->client, command, timeout_ns, answer_ns, done, l);
-
 	if (!r)
 		return LOCKER_MEMORY;
 	l->request = r;
 	l->hearer = hearer;
 	return LOCKER_OK;
+}
+
+static enum locker_outcome send(struct locker_lock *l, const struct locker_command *command,
+	int64_t timeout_ns, int64_t answer_ns, request_fn done, struct hearer *hearer)
+{
+	return await(l, request_submit(l->client, command, timeout_ns, answer_ns, done, l), hearer);
 }
 
 static enum locker_outcome send_release(struct locker_lock *l, struct hearer *hearer)
@@ -241,12 +244,24 @@ static enum locker_outcome send_release(struct locker_lock *l, struct hearer *he
 	return outcome;
 }
 
+/* The caller chooses when to extend, and for how long. A node that hangs gets half of what is left.
+ */
+static int64_t patience_by_hand_ns(const struct locker_lock *l)
+{
+	const struct locker_client *c = l->client;
+	int64_t ns = (l->until_ns - c->now_ns) / 2;
+
+	if (ns < PATIENCE_MIN_MS * NS_PER_MS)
+		ns = PATIENCE_MIN_MS * NS_PER_MS;
+	return c->n_nodes > 1 && ns < c->answer_ns ? ns : c->answer_ns;
+}
+
 static enum locker_outcome send_extend(struct locker_lock *l, int64_t ttl_ms, struct hearer *hearer)
 {
 	struct locker_command command = command_of(l, LOCKER_EXTEND);
 
 	command.ttl_ms = ttl_ms;
-	return send(l, &command, l->client->call_ns, l->client->answer_ns, lock_extended, hearer);
+	return send(l, &command, l->client->call_ns, patience_by_hand_ns(l), lock_extended, hearer);
 }
 
 /* No extension goes out meanwhile, so it ends while there is still time for one. */
@@ -259,7 +274,9 @@ static enum locker_outcome send_update(struct locker_lock *l, struct hearer *hea
 		timeout_ns = NS_PER_MS;
 	if (timeout_ns > l->client->call_ns)
 		timeout_ns = l->client->call_ns;
-	return send(l, &command, timeout_ns, l->patience_ns, lock_updated, hearer);
+	struct request *r = request_update(
+		l->client, &command, l->unsettled, timeout_ns, l->patience_ns, lock_updated, l);
+	return await(l, r, hearer);
 }
 
 /* What had to wait for another request of this lock. */

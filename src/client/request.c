@@ -27,6 +27,8 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case LOCKER_RELEASE:
 	case VERB_SHORTEN:
 		return LANE_KEEP;
+	case LOCKER_UPDATE: /* it may be slow, but after a failure the lease depends on it */
+		return r->of_lock && (r->unsure || r->settles) ? LANE_KEEP : LANE_ASK;
 	case LOCKER_LOCK:
 		if (waits(r) && !c->no_async)
 			return LANE_LINE;
@@ -276,6 +278,8 @@ static bool asks_another(const struct request *r, const struct locker_reply *rep
 
 	if (r->unwanted || r->node || (r->raw && r->raw->same_node))
 		return false;
+	if (said == LOCKER_REFUSED)
+		return strcmp(reply->message, "ERR max number of clients reached") == 0;
 	if (said == LOCKER_LIMIT && r->conn->lane >= LANE_LINE)
 		return r->command.verb == LOCKER_LOCK || r->command.verb == VERB_OBSERVE;
 	if (said == LOCKER_UNKNOWN || left_votes(r, reply))

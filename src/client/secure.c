@@ -142,7 +142,7 @@ const char *credentials_greet(const struct credentials *k, const char *name, str
 		words[n++] = bytes_str(k->user);
 		words[n++] = bytes_str(password);
 	}
-	if (*name != '\0') {
+	if (name) {
 		words[n++] = bytes_str("SETNAME");
 		words[n++] = bytes_str(name);
 	}

@@ -3,6 +3,28 @@
 
 #include "client/raw.h"
 
+static struct bytes key_at(const struct list *link)
+{
+	const struct request *r = container_of(link, struct request, link);
+
+	return bytes_of(r->command.key.data, r->command.key.bytes);
+}
+
+/* The first request has held up all others. If its key is the cause, and not the node, it would do
+ * so at each node until the other leases have ended. The requests of one key keep their order. */
+static void put_slow_key_last(struct list *sent)
+{
+	struct bytes slow = key_at(sent->next);
+	const struct list *last = sent->prev;
+
+	for (struct list *at = NULL, *next = sent->next; at != last;) {
+		at = next;
+		next = at->next;
+		if (bytes_eq(key_at(at), slow))
+			list_move_tail(sent, at);
+	}
+}
+
 static void request_timeout(struct locker_client *c, struct timer *t)
 {
 	struct request *r = container_of(t, struct request, timer);
@@ -11,6 +33,8 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 	bool was_sent = r->on_wire;
 	char why[96];
 
+	if (was_sent && conn->lane == LANE_KEEP)
+		put_slow_key_last(&conn->sent);
 	if (over) {
 		(void)snprintf(
 			why, sizeof why, "%.64s: no answer in time", c->nodes[conn->node].address);
@@ -18,10 +42,8 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 		request_take_off(r);
 	}
 	/* Answers come in order: without this one there are none behind it. */
-	if (was_sent) {
-		conn_leave_node(conn);
-		conn_fail(conn, LOCKER_CONNECT, "no answer in time");
-	}
+	if (was_sent)
+		conn_time_out(conn);
 	if (over)
 		request_fail(c, r, LOCKER_CONNECT, why);
 	else if (!was_sent)
@@ -88,6 +110,21 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 		like.command.wait_ms = 0;
 	like.wait_end_ns = later(c->now_ns, like.command.wait_ms * NS_PER_MS);
 	like.end_ns = later(like.wait_end_ns, timeout_ns);
+	return submit(c, &like);
+}
+
+struct request *request_update(struct locker_client *c, const struct locker_command *command,
+	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
+{
+	struct request like = {.command = *command,
+		.done = done,
+		.context = context,
+		.answer_ns = answer_ns,
+		.wait_end_ns = c->now_ns,
+		.end_ns = later(c->now_ns, timeout_ns),
+		.of_lock = true,
+		.settles = settles};
+
 	return submit(c, &like);
 }
 

@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 
-from harness import (LOCKER_CLI, Cluster, ClusterCase, RespError, TestCase, background, eventually,
+from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, RespError, TestCase, background, eventually,
                      free_address, main, put_away)
 from patience import Late
 
@@ -694,6 +694,19 @@ class Failures(Runs, TestCase):
                     c.cmd("RELEASE", self.key, "other"), RespError), "released")
             self.assertRun(self.end(process), 0)
             self.cluster.abandon()
+
+    def test_a_full_node_on_the_same_machine(self) -> None:
+        """The dangers: it takes a place that is kept for operators, and gives up its wait or loses its lock there."""
+        self.cluster_of(1, max_clients=2, threads=1)
+        with contextlib.ExitStack() as stack:
+            def take_place() -> Client | None:
+                client = stack.enter_context(self.cluster[1].client())
+                return None if isinstance(client.cmd("PING"), RespError) else client
+            others = [eventually(take_place, "a place") for _ in range(2)]
+            process = self.spawn("run", self.key, "--wait", "60s", "--ttl", "1500ms", "--", "sleep", "2")
+            self.assertRegex(process.stderr.readline(), b"still waiting.*max number of clients")
+            others[0].close()
+            self.assertRun(self.end(process), 0)
 
     def test_why_a_minority_grants_nothing(self):
         self.cluster_of(3)

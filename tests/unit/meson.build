@@ -174,6 +174,7 @@ unit_tests = [
     ['locker_ask', files('test_locker_ask.c'), [fake_node, liblocker_inside_dep]],
     ['locker_observer', files('test_locker_observer.c'), [fake_node, liblocker_inside_dep]],
     ['locker_lock', files('test_locker_lock.c'), [fake_node, liblocker_inside_dep]],
+    ['locker_failover', files('test_locker_failover.c'), [fake_node, liblocker_inside_dep]],
     ['locker_borrow', files('test_locker_borrow.c'), [fake_node, liblocker_inside_dep]],
     ['locker_lines', files('test_locker_lines.c'), [fake_node, liblocker_inside_dep]],
     ['locker_direct', files('test_locker_direct.c'), [fake_node, liblocker_inside_dep]],

@@ -1,0 +1,180 @@
+/* One connection, one node or one key is in trouble. Danger: a lock is lost, or its key stays shut,
+ * although the client could reach a quorum. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <sys/socket.h>
+
+#include <cmocka.h>
+
+#include "fake_node.h"
+
+enum { TTL_MS = 3000, LINGER_MS = 1000 };
+
+static const char granted[] = GRANT("7", "2999");
+static const char too_many[] = "-ERR max number of clients reached\r\n";
+
+static struct fake_world world;
+static struct locker_lock *lock;
+static struct heard heard;
+
+static void answer(const struct fake_command *command, const char *raw)
+{
+	world_answer(&world, command, raw);
+	world_settle(&world);
+}
+
+static void pass(int64_t ms)
+{
+	world_pass(&world, ms);
+	world_settle(&world);
+}
+
+static struct locker_lock *take(const char *key)
+{
+	struct locker_lock_options options = {.key = locker_text(key), .ttl_ms = TTL_MS};
+	struct locker_lock *ret;
+
+	assert_int_equal(locker_lock_new(world.client, &options, &ret), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(ret, 0, heard_fn, &heard), LOCKER_OK);
+	answer(world_expect_start(&world, 0, "LOCK"), granted);
+	return ret;
+}
+
+static const struct fake_command *extend(void)
+{
+	assert_int_equal(locker_extend_async(lock, TTL_MS, heard_fn, &heard), LOCKER_OK);
+	return world_expect_start(&world, 0, "EXTEND k");
+}
+
+static const struct fake_command *update(void)
+{
+	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
+	return world_expect_start(&world, 0, "UPDATE k");
+}
+
+static void submit(enum locker_verb verb, const char *key)
+{
+	struct locker_command command = {
+		.verb = verb, .key = locker_text(key), .value = locker_text("v"), .ttl_ms = TTL_MS};
+
+	assert_int_equal(locker_submit(world.client, &command, heard_fn, &heard), LOCKER_OK);
+}
+
+static int setup(void **state)
+{
+	world_open(&world, (struct locker_client_options){.connect_timeout_ms = LINGER_MS});
+	lock = take("k");
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	locker_lock_free(lock);
+	world_close(&world);
+	return 0;
+}
+
+static void extension_by_hand_leaves_a_hung_node_within_the_lease(void **state)
+{
+	pass(TTL_MS / 3);
+	(void)extend();
+	pass(TTL_MS / 3);
+	answer(world_expect_start(&world, 1, "EXTEND k"), granted);
+	pass(TTL_MS / 2);
+	assert_true(locker_lock_valid(lock));
+}
+
+static void lease_that_was_made_long_has_time_for_a_slow_node(void **state)
+{
+	answer(extend(), GRANT("7", "60000"));
+	(void)extend();
+	pass(TTL_MS - 1);
+	world_expect_nothing(&world);
+}
+
+static void slow_key_goes_last_at_the_next_node_and_keeps_its_order(void **state)
+{
+	submit(LOCKER_EXTEND, "slow");
+	submit(LOCKER_RELEASE, "slow");
+	(void)world_expect_start(&world, 0, "EXTEND slow");
+	(void)world_expect_start(&world, 0, "RELEASE slow");
+	(void)extend();
+	pass(TTL_MS / 2);
+	(void)world_expect_start(&world, 1, "EXTEND k");
+	(void)world_expect_start(&world, 1, "EXTEND slow");
+	(void)world_expect_start(&world, 1, "RELEASE slow");
+}
+
+/* The first try stays out of the way of other locks. */
+static void update_is_repeated_where_locks_are_kept(void **state)
+{
+	const struct fake_command *extension = extend();
+	answer(extension, granted);
+	const struct fake_command *first = update();
+	assert_int_not_equal(first->fd, extension->fd);
+	world.nodes[0].crowded = world.nodes[1].crowded = true;
+	assert_int_equal(shutdown(first->fd, SHUT_RDWR), 0);
+	assert_int_equal(world_expect_start(&world, 0, "UPDATE k")->fd, extension->fd);
+}
+
+static void unknown_update_is_settled_where_locks_are_kept(void **state)
+{
+	answer(update(), "-UNKNOWN x\r\n");
+	const struct fake_command *repeated = world_expect_start(&world, 1, "UPDATE k");
+	answer(repeated, "-UNKNOWN x\r\n");
+	assert_int_equal(heard.reply.outcome, LOCKER_UNKNOWN);
+	world.nodes[0].crowded = world.nodes[1].crowded = true;
+	assert_int_equal(locker_extend_async(lock, TTL_MS, heard_fn, &heard), LOCKER_OK);
+	answer(world_expect_start(&world, 1, "UPDATE k"), granted);
+	assert_int_equal(world_expect_start(&world, 1, "EXTEND k")->fd, repeated->fd);
+}
+
+static void command_goes_on_when_a_full_node_has_greeted_its_client(void **state)
+{
+	submit(LOCKER_LOCK, "other");
+	answer(world_expect_start(&world, 0, "LOCK other"), too_many);
+	answer(world_expect_start(&world, 1, "LOCK other"), too_many);
+	assert_int_equal(heard.reply.outcome, LOCKER_REFUSED);
+}
+
+static void client_that_ends_releases_at_the_next_node(void **state)
+{
+	locker_lock_free(take("a"));
+	(void)world_expect_start(&world, 0, "RELEASE a");
+	linger_begin(world.client);
+	pass(LINGER_MS / 2);
+	(void)world_expect_start(&world, 1, "RELEASE a");
+	assert_false(world.client->given_back);
+	pass(LINGER_MS / 2);
+	assert_true(world.client->given_back);
+}
+
+static void client_that_ends_stays_at_a_node_that_answers(void **state)
+{
+	locker_lock_free(take("a"));
+	const struct fake_command *first = world_expect_start(&world, 0, "RELEASE a");
+	locker_lock_free(take("b"));
+	(void)world_expect_start(&world, 0, "RELEASE b");
+	linger_begin(world.client);
+	answer(first, RELEASED);
+	pass(LINGER_MS / 2);
+	world_expect_nothing(&world);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(extension_by_hand_leaves_a_hung_node_within_the_lease),
+		TEST(lease_that_was_made_long_has_time_for_a_slow_node),
+		TEST(slow_key_goes_last_at_the_next_node_and_keeps_its_order),
+		TEST(update_is_repeated_where_locks_are_kept),
+		TEST(unknown_update_is_settled_where_locks_are_kept),
+		TEST(command_goes_on_when_a_full_node_has_greeted_its_client),
+		TEST(client_that_ends_releases_at_the_next_node),
+		TEST(client_that_ends_stays_at_a_node_that_answers),
+	};
+	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
+}
