@@ -133,8 +133,9 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * reached, or stops answering, they go the ordinary way.
  *
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
- * borrow one that is idle. If their answer is late there, it is closed, also for commands that have
- * come since. A slow answer holds up the extensions behind it; at the next node its key goes last.
+ * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
+ * is closed, also for commands that have come since. A slow answer holds up the extensions behind
+ * it; at the next node its key goes last.
  */
 
 struct locker_client;
@@ -404,7 +405,8 @@ LOCKER_API enum locker_outcome locker_acquire_async(
 /* Let the lease end @ttl_ms from now, and never earlier than before. For locks that are not
  * extended by themselves. LOCKER_LOST: not held. LOCKER_NOTOWNER, LOCKER_NOTFOUND: the lock is
  * gone. After all others it stands as before. A node that does not answer is left for the next one
- * after half of the remaining lease at most. */
+ * after half of the remaining lease (seven eighths with --shard-ports; 50 ms at least). So extend
+ * while more than twice the time of a slow answer is left. */
 LOCKER_API enum locker_outcome locker_extend(
 	struct locker_lock *lock, int64_t ttl_ms, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_extend_async(

@@ -1,6 +1,7 @@
 /* A handshake may wait behind a crowd, and a lease does not wait. So extensions and releases whose
  * connection is slow to come up borrow an idle one of another lane. That one may hang, or its node
- * may have no quorum: it is asked first, while the handshake goes on. */
+ * may have no quorum: it is asked first, while the handshake goes on. The update of a lock
+ * borrows theirs in turn. */
 #include "client/internal.h"
 
 static struct conn *find_stalled(const struct locker_client *c)
@@ -30,11 +31,44 @@ static void probe_answered(
 	}
 }
 
+/* Only an idle one, so that extensions never wait behind more than one slow update. */
+bool borrow_for_update(struct locker_client *c, struct request *r)
+{
+	for (struct list *l = c->conns.next; r->updates_lock && l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (conn->lane == LANE_KEEP && conn_is_idle(conn)) {
+			request_take_off(r);
+			conn_enqueue(conn, r);
+			return true;
+		}
+	}
+	return false;
+}
+
+static struct request *find_stalled_update(const struct locker_client *c)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (conn->lane != LANE_ASK || conn->state == CONN_READY)
+			continue;
+		for (struct list *at = conn->queued.next; at != &conn->queued; at = at->next) {
+			struct request *r = container_of(at, struct request, link);
+			if (r->updates_lock)
+				return r;
+		}
+	}
+	return NULL;
+}
+
 void borrow_fire(struct locker_client *c, struct timer *t)
 {
-	if (!find_stalled(c))
+	struct request *update = find_stalled_update(c);
+	const struct conn *stalled = find_stalled(c);
+	if (!update && !stalled)
 		return;
-	struct conn *lender = conn_find_lender(c);
+	if (update)
+		(void)borrow_for_update(c, update);
+	struct conn *lender = stalled ? conn_find_lender(c) : NULL;
 	if (lender)
 		(void)request_probe(lender, probe_answered);
 	timer_set(&c->timers, t, c->now_ns + BORROW_MS * NS_PER_MS);

@@ -338,7 +338,7 @@ static void give_up(struct conn *conn)
 			conn_enqueue(lender, r);
 		else if (request_waits_on(c, r))
 			dispatch_later(c, r);
-		else
+		else if (!borrow_for_update(c, r))
 			request_fail(c, r, conn->failure, conn->why);
 	}
 }
@@ -660,14 +660,19 @@ void conn_enqueue(struct conn *conn, struct request *r)
 	timer_set(&c->timers, &r->timer, r->end_ns);
 	if (conn->timer.slot != 0)
 		hurry(conn, r);
-	if (conn->lane == LANE_KEEP && conn->state != CONN_READY && c->borrow.slot == 0)
+	bool may_borrow = conn->lane == LANE_KEEP || r->command.verb == LOCKER_UPDATE;
+	if (may_borrow && conn->state != CONN_READY && c->borrow.slot == 0)
 		timer_set(&c->timers, &c->borrow, c->now_ns + BORROW_MS * NS_PER_MS);
+}
+
+bool conn_is_idle(const struct conn *conn)
+{
+	return conn->state == CONN_READY && conn->load == 0 && !conn->retired && !conn->direct;
 }
 
 bool conn_can_lend(const struct conn *conn)
 {
-	return (conn->lane == LANE_ASK || conn->lane == LANE_LINE) && conn->state == CONN_READY &&
-	       conn->load == 0 && !conn->retired && !conn->direct;
+	return (conn->lane == LANE_ASK || conn->lane == LANE_LINE) && conn_is_idle(conn);
 }
 
 struct conn *conn_find_lender(const struct locker_client *c)

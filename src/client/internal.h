@@ -103,7 +103,7 @@ struct locker_client {
 	bool given_back;     /* all of that, or nobody waits for it longer */
 	size_t lingered_for; /* background, when locker_client_free() began */
 	struct timer linger;
-	struct timer borrow; /* runs while requests wait for a connection of LANE_KEEP */
+	struct timer borrow; /* runs while requests that keep locks wait for a connection */
 	bool no_async;       /* a node knows no LOCK ... ASYNC: it is of an older version */
 
 	char name[CLIENT_NAME_MAX_BYTES + 1];
@@ -133,7 +133,7 @@ enum locker_outcome client_new(const struct locker_client_options *options,
  * anything else, and what waits is to hold up nothing. */
 enum lane {
 	LANE_ASK,
-	LANE_KEEP,    /* extensions, releases, and repeated updates of a lock */
+	LANE_KEEP,    /* extensions and releases */
 	LANE_PULSE,   /* is this very node alive? */
 	LANE_WAIT,    /* one command that blocks for each connection */
 	LANE_RAW,     /* locker_ask(): one command that may block, and replies of any size */
@@ -191,10 +191,9 @@ struct request {
 	bool unsure; /* an earlier try may have taken effect */
 	bool moved;  /* a connection has ended under it, or the node its wait */
 	bool stands; /* the node has taken it up, and will say more */
-	bool of_lock;  /* UPDATE: no extension of its lock goes out before it is settled */
-	bool settles;  /* it repeats one that has ended UNKNOWN */
-	bool unwanted; /* leave as soon as it stands */
-	bool twice;    /* two answers are due */
+	bool updates_lock; /* no extension of that lock goes out meanwhile */
+	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
+	bool twice;        /* two answers are due */
 	uint8_t text[];
 };
 
@@ -202,9 +201,6 @@ struct request {
  * NULL: out of memory, and @done is not called. */
 struct request *request_submit(struct locker_client *c, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
-/* The same for the UPDATE of a lock. */
-struct request *request_update(struct locker_client *c, const struct locker_command *command,
-	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
 /* Follow a key until request_cancel(). @done: no node can be followed, or knows how. */
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context);
@@ -334,7 +330,7 @@ void conn_greet(struct conn *conn);
 /* Bytes have come. */
 void conn_receive(struct conn *conn);
 
-/* ---- borrowing a connection for LANE_KEEP ---- */
+/* ---- borrowing a connection for what keeps locks ---- */
 
 enum { BORROW_MS = 50 }; /* a new connection has this time to come up */
 
@@ -342,6 +338,9 @@ enum { BORROW_MS = 50 }; /* a new connection has this time to come up */
 bool conn_can_lend(const struct conn *conn);
 /* NULL: none can. */
 struct conn *conn_find_lender(const struct locker_client *c);
+bool conn_is_idle(const struct conn *conn);
+/* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP. */
+bool borrow_for_update(struct locker_client *c, struct request *r);
 void borrow_fire(struct locker_client *c, struct timer *t);
 
 /* ---- the end of a client ---- */

@@ -19,11 +19,13 @@ static void linger_over(struct locker_client *c, struct timer *t)
 	pthread_cond_broadcast(&c->changed);
 }
 
-static struct conn *find_unanswered(const struct locker_client *c)
+/* At @node also what is not sent yet: it waits for a greeting, or has just left a thread's port. */
+static struct conn *find_unanswered(const struct locker_client *c, size_t node)
 {
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->lane == LANE_KEEP && !list_empty(&conn->sent))
+		bool waits = conn->node == node ? conn->load > 0 : !list_empty(&conn->sent);
+		if (conn->lane == LANE_KEEP && waits)
 			return conn;
 	}
 	return NULL;
@@ -34,8 +36,9 @@ static struct conn *find_unanswered(const struct locker_client *c)
 static void leave_silent_node(struct locker_client *c, struct timer *t)
 {
 	bool leaves = c->n_nodes > 1 && c->background >= c->lingered_for;
+	size_t node = c->preferred;
 
-	for (struct conn *conn; leaves && (conn = find_unanswered(c)) != NULL;)
+	for (struct conn *conn; leaves && (conn = find_unanswered(c, node)) != NULL;)
 		conn_time_out(conn);
 	wait_half(c, linger_over);
 }

@@ -169,6 +169,7 @@ static void orphan(struct locker_lock *l)
 	bool leave = r->command.verb != LOCKER_LOCK && is_left(l);
 	r->done = r->command.verb == LOCKER_RELEASE || leave ? NULL : orphan_done;
 	r->context = l->value_is_given ? NULL : r;
+	r->unwanted |= r->command.verb == LOCKER_EXTEND && !leave; /* the release waits for it */
 	request_to_background(l->client, r);
 	if (r->command.wait_ms > 0)
 		request_cancel(l->client, r);
@@ -218,19 +219,17 @@ static struct locker_command update_of(const struct locker_lock *l)
 }
 
 /* LOCKER_OK or LOCKER_MEMORY; @hearer is kept on success only. */
-static enum locker_outcome await(struct locker_lock *l, struct request *r, struct hearer *hearer)
-{
-	if (!r)
-		return LOCKER_MEMORY;
-	l->request = r;
-	l->hearer = hearer;
-	return LOCKER_OK;
-}
-
 static enum locker_outcome send(struct locker_lock *l, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, struct hearer *hearer)
 {
-	return await(l, request_submit(l->client, command, timeout_ns, answer_ns, done, l), hearer);
+	struct request *r = request_submit(l->client, command, timeout_ns, answer_ns, done, l);
+
+	if (!r)
+		return LOCKER_MEMORY;
+	r->updates_lock = command->verb == LOCKER_UPDATE;
+	l->request = r;
+	l->hearer = hearer;
+	return LOCKER_OK;
 }
 
 static enum locker_outcome send_release(struct locker_lock *l, struct hearer *hearer)
@@ -274,9 +273,7 @@ static enum locker_outcome send_update(struct locker_lock *l, struct hearer *hea
 		timeout_ns = NS_PER_MS;
 	if (timeout_ns > l->client->call_ns)
 		timeout_ns = l->client->call_ns;
-	struct request *r = request_update(
-		l->client, &command, l->unsettled, timeout_ns, l->patience_ns, lock_updated, l);
-	return await(l, r, hearer);
+	return send(l, &command, timeout_ns, l->patience_ns, lock_updated, hearer);
 }
 
 /* What had to wait for another request of this lock. */

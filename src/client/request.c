@@ -27,8 +27,6 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case LOCKER_RELEASE:
 	case VERB_SHORTEN:
 		return LANE_KEEP;
-	case LOCKER_UPDATE: /* it may be slow, but after a failure the lease depends on it */
-		return r->of_lock && (r->unsure || r->settles) ? LANE_KEEP : LANE_ASK;
 	case LOCKER_LOCK:
 		if (waits(r) && !c->no_async)
 			return LANE_LINE;

@@ -113,21 +113,6 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 	return submit(c, &like);
 }
 
-struct request *request_update(struct locker_client *c, const struct locker_command *command,
-	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
-{
-	struct request like = {.command = *command,
-		.done = done,
-		.context = context,
-		.answer_ns = answer_ns,
-		.wait_end_ns = c->now_ns,
-		.end_ns = later(c->now_ns, timeout_ns),
-		.of_lock = true,
-		.settles = settles};
-
-	return submit(c, &like);
-}
-
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context)
 {

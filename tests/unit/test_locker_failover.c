@@ -106,28 +106,40 @@ static void slow_key_goes_last_at_the_next_node_and_keeps_its_order(void **state
 	(void)world_expect_start(&world, 1, "RELEASE slow");
 }
 
-/* The first try stays out of the way of other locks. */
-static void update_is_repeated_where_locks_are_kept(void **state)
+/* Returns the connection that keeps locks. */
+static int break_connection_of_update(void)
 {
 	const struct fake_command *extension = extend();
 	answer(extension, granted);
 	const struct fake_command *first = update();
 	assert_int_not_equal(first->fd, extension->fd);
-	world.nodes[0].crowded = world.nodes[1].crowded = true;
 	assert_int_equal(shutdown(first->fd, SHUT_RDWR), 0);
-	assert_int_equal(world_expect_start(&world, 0, "UPDATE k")->fd, extension->fd);
+	return extension->fd;
 }
 
-static void unknown_update_is_settled_where_locks_are_kept(void **state)
+static void update_does_not_wait_for_a_handshake(void **state)
 {
-	answer(update(), "-UNKNOWN x\r\n");
-	const struct fake_command *repeated = world_expect_start(&world, 1, "UPDATE k");
-	answer(repeated, "-UNKNOWN x\r\n");
-	assert_int_equal(heard.reply.outcome, LOCKER_UNKNOWN);
+	int keeps = break_connection_of_update();
 	world.nodes[0].crowded = world.nodes[1].crowded = true;
-	assert_int_equal(locker_extend_async(lock, TTL_MS, heard_fn, &heard), LOCKER_OK);
-	answer(world_expect_start(&world, 1, "UPDATE k"), granted);
-	assert_int_equal(world_expect_start(&world, 1, "EXTEND k")->fd, repeated->fd);
+	world_expect_nothing(&world);
+	pass(BORROW_MS);
+	assert_int_equal(world_expect_start(&world, 0, "UPDATE k")->fd, keeps);
+}
+
+static void update_borrows_where_no_node_takes_a_connection(void **state)
+{
+	int keeps = break_connection_of_update();
+	world.nodes[0].greeting = world.nodes[1].greeting = too_many;
+	assert_int_equal(world_expect_start(&world, 0, "UPDATE k")->fd, keeps);
+}
+
+static void slow_update_stays_out_of_the_way_of_extensions(void **state)
+{
+	(void)update();
+	pass(TTL_MS / 4);
+	int fd = world_expect_start(&world, 1, "UPDATE k")->fd;
+	submit(LOCKER_EXTEND, "other");
+	assert_int_not_equal(world_expect_start(&world, 1, "EXTEND other")->fd, fd);
 }
 
 static void command_goes_on_when_a_full_node_has_greeted_its_client(void **state)
@@ -150,6 +162,28 @@ static void client_that_ends_releases_at_the_next_node(void **state)
 	assert_true(world.client->given_back);
 }
 
+static void assert_released_at_the_next_node(void)
+{
+	locker_lock_free(lock);
+	lock = NULL;
+	linger_begin(world.client);
+	world_settle(&world);
+	pass(LINGER_MS / 2);
+	(void)world_expect_start(&world, 1, "RELEASE k");
+}
+
+static void client_that_ends_leaves_a_node_that_does_not_greet(void **state)
+{
+	world.nodes[0].silent = true;
+	assert_released_at_the_next_node();
+}
+
+static void client_that_ends_repeats_no_extension(void **state)
+{
+	(void)extend();
+	assert_released_at_the_next_node();
+}
+
 static void client_that_ends_stays_at_a_node_that_answers(void **state)
 {
 	locker_lock_free(take("a"));
@@ -170,10 +204,13 @@ int main(void)
 		TEST(extension_by_hand_leaves_a_hung_node_within_the_lease),
 		TEST(lease_that_was_made_long_has_time_for_a_slow_node),
 		TEST(slow_key_goes_last_at_the_next_node_and_keeps_its_order),
-		TEST(update_is_repeated_where_locks_are_kept),
-		TEST(unknown_update_is_settled_where_locks_are_kept),
+		TEST(update_does_not_wait_for_a_handshake),
+		TEST(update_borrows_where_no_node_takes_a_connection),
+		TEST(slow_update_stays_out_of_the_way_of_extensions),
 		TEST(command_goes_on_when_a_full_node_has_greeted_its_client),
 		TEST(client_that_ends_releases_at_the_next_node),
+		TEST(client_that_ends_leaves_a_node_that_does_not_greet),
+		TEST(client_that_ends_repeats_no_extension),
 		TEST(client_that_ends_stays_at_a_node_that_answers),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
