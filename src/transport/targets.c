@@ -21,6 +21,16 @@ struct target *target_of(struct peering *p, uint8_t node)
 	return NULL;
 }
 
+/* A master that starts again learns after an attempt time. By then every coordinator should have
+ * dialled it: a lock of one that has not is on a bare majority when the next master stops. */
+static uint32_t backoff_max_ms(const struct peering *p)
+{
+	uint32_t ms = p->self->config.attempt_ms;
+	if (ms < BACKOFF_MIN_MS)
+		return BACKOFF_MIN_MS;
+	return ms < PEERING_BACKOFF_MAX_MS ? ms : PEERING_BACKOFF_MAX_MS;
+}
+
 void target_dial_later(struct peering *p, struct dial *d)
 {
 	if (d->backoff_ms == 0)
@@ -28,8 +38,8 @@ void target_dial_later(struct peering *p, struct dial *d)
 	uint64_t half = d->backoff_ms * MS / 2;
 	d->state = DIAL_IDLE;
 	d->next_at = peering_mclk(p) + half + prng_below(&p->prng, half);
-	d->backoff_ms = d->backoff_ms * 2 < PEERING_BACKOFF_MAX_MS ? d->backoff_ms * 2
-								   : PEERING_BACKOFF_MAX_MS;
+	uint32_t most_ms = backoff_max_ms(p);
+	d->backoff_ms = d->backoff_ms * 2 < most_ms ? d->backoff_ms * 2 : most_ms;
 }
 
 void target_dial_plain(struct peering *p, struct target *t, unsigned link)

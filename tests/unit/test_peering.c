@@ -518,6 +518,20 @@ static void where_tls_is_required_there_is_no_way_without(void **state)
 	assert_logged("it closed the connection: give it the same --cluster-secret file");
 }
 
+/* Danger: a master is active again before a replica has dialled it, and misses the
+ * replica's locks. */
+static void absent_master_is_dialled_once_in_an_attempt_time(void **state)
+{
+	const uint32_t attempt_ms[] = {20, 250, 1000, 60000}, pause_ms[] = {100, 250, 1000, 2000};
+	for (size_t i = 0; i < sizeof attempt_ms / sizeof *attempt_ms; i++) {
+		struct dial d = {0};
+		w.self.config.attempt_ms = attempt_ms[i];
+		for (unsigned failures = 0; failures < 10; failures++)
+			target_dial_later(w.peering, &d);
+		assert_int_equal(d.backoff_ms, pause_ms[i]);
+	}
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -531,6 +545,7 @@ int main(void)
 		TEST(many_strangers_keep_no_node_out),
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
+		TEST(absent_master_is_dialled_once_in_an_attempt_time),
 		TEST(late_end_of_a_connection_ends_no_later_one),
 		TEST(an_old_node_is_dialled_without_tls_until_its_link_ends),
 		TEST(another_secret_costs_no_link_where_tls_is_not_required),
