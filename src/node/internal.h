@@ -193,6 +193,7 @@ struct node {
 		uint64_t inc;                         /* of link 0; 0: none */
 		uint64_t met_inc;            /* of the first link; 0: one has gone down since */
 		bool voted;                  /* when that link was made */
+		bool lost_voter;             /* it had, and may go on unseen */
 		uint8_t misnamed;            /* mail_adopt */
 		struct mail_peer_epoch told; /* to the shards */
 	} peers[NODE_ID_MAX + 1];

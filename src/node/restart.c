@@ -129,8 +129,9 @@ enum restart_action restart_next(
 		return RESTART_WAIT;
 	/* The same, when the leases have ended. Others that know are better: what they tell keeps
 	 * every lock with all masters. */
+	bool none_knows = r->alone || (news->untold && !news->others_vote);
 	if (r->kind == RESTART_STOPPED && news->all_heard && news->slow_ns >= r->free_ns &&
-		(r->alone || news->untold))
+		none_knows)
 		return vote_above(r, news, r->loaded_n, ret_n);
 	return next_forgetful(r, news, ret_n);
 }

@@ -73,8 +73,8 @@ bool restart_changed(struct restart *r);
 void restart_longer(struct restart *r, uint64_t more_ns);
 /* On the slow clock: when restart_next() may say something else, if nothing happens before. */
 uint64_t restart_due_ns(const struct restart *r);
-/* On the slow clock: when it votes at the latest, whatever the others know. If it has not begun to
- * ask yet, learn_ns may come on top. */
+/* On the slow clock: when it votes at the latest. Beside a majority that votes, pass false for
+ * @all_heard. If it has not begun to ask yet, learn_ns may come on top. */
 uint64_t restart_latest_ns(const struct restart *r, bool all_heard);
 /* A master stops before it votes: what it has forgotten lasts for *@ret_ns at most. False: nobody
  * can tell. */

@@ -72,12 +72,31 @@ void voting_met(struct node *n, uint8_t node, uint64_t inc, uint8_t status)
 		return;
 	n->peers[node].met_inc = inc;
 	n->peers[node].voted = status == NODE_ACTIVE;
+	n->peers[node].lost_voter = false;
 }
 
 void voting_lost(struct node *n, uint8_t node, uint64_t inc)
 {
-	if (n->peers[node].met_inc == inc)
-		voting_met(n, node, 0, NODE_QUARANTINE);
+	if (n->peers[node].met_inc != inc)
+		return;
+	n->peers[node].lost_voter = n->peers[node].voted;
+	n->peers[node].voted = false;
+	n->peers[node].met_inc = 0;
+}
+
+/* A broken link to a master that votes must not look as if all had been stopped. */
+static bool is_away(const struct node *n, uint8_t node)
+{
+	return node != n->self.node && (!n->heard[node] || n->peers[node].lost_voter);
+}
+
+static bool all_masters_here(const struct node *n)
+{
+	const struct membership *m = &n->self.config;
+	for (unsigned i = 0; i < m->n_masters; i++)
+		if (is_away(n, m->masters[i].id))
+			return false;
+	return true;
 }
 
 /* How many of the other masters voted when they linked. */
@@ -88,6 +107,11 @@ static unsigned others_voting(const struct node *n)
 	for (unsigned i = 0; i < m->n_masters; i++)
 		votes += m->masters[i].id != n->self.node && n->peers[m->masters[i].id].voted;
 	return votes;
+}
+
+static bool majority_votes(const struct node *n)
+{
+	return others_voting(n) > n->self.config.n_masters / 2u;
 }
 
 /* ---- what the shards are told ---- */
@@ -187,7 +211,7 @@ static void log_active(const struct node *n, uint64_t floor_n, const struct cloc
 /* 0: it has just become a master, and has no leases of its own to wait for. */
 static uint64_t vote_by_mclk(const struct node *n, const struct clocks *now)
 {
-	uint64_t at = restart_latest_ns(&n->restart, all_masters_heard(n));
+	uint64_t at = restart_latest_ns(&n->restart, all_masters_here(n) && !majority_votes(n));
 	if (n->restart.kind == RESTART_JOINED)
 		return 0;
 	return now->mclk + (at > now->slow ? at - now->slow : 0);
@@ -214,14 +238,14 @@ static void begin_to_ask(struct node *n, const struct clocks *now)
 				: "");
 }
 
-/* The masters that have not accepted yet what this node claims to be: " 2, 3". */
+/* The masters that are away: " 2, 3". */
 static void away_text(const struct node *n, char *ret, size_t bytes)
 {
 	const struct membership *m = &n->self.config;
 	size_t at = 0;
 	ret[0] = '\0';
 	for (unsigned i = 0; i < m->n_masters && at < bytes; i++)
-		if (m->masters[i].id != n->self.node && !n->heard[m->masters[i].id])
+		if (is_away(n, m->masters[i].id))
 			at += (size_t)snprintf(ret + at, bytes - at, "%s %u", at == 0 ? "" : ",",
 				m->masters[i].id);
 }
@@ -310,8 +334,8 @@ static void serve_restart(struct node *n, const struct clocks *now)
 		.slow_ns = now->slow,
 		.wall_n = node_wall_n(),
 		.durable_n = n->durable_n,
-		.all_heard = all_masters_heard(n),
-		.others_vote = votes >= majority,
+		.all_heard = all_masters_here(n),
+		.others_vote = majority_votes(n),
 		.others_tell = votes > masters - majority,
 		.in_sync = in_sync(n),
 		.untold = untold(n, now),

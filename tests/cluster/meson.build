@@ -46,6 +46,7 @@ foreach t : [
     ['lost_memory', 360, true],
     ['server', 360, true],
     ['linger', 360, true],
+    ['late_links', 360, true],
     ['instruments', 360, true],
     ['commands', 360, true],
     ['service', 360, true],

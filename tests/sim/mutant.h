@@ -200,6 +200,7 @@ enum mutant {
 	MUTANT_SYNC_SHORT,           /* leases end early after a restart */
 	MUTANT_CLEAN_ALWAYS,         /* a stop is in good order whatever is held */
 	MUTANT_CLEAN_HASTY,          /* a master votes at once, whatever the others have granted */
+	MUTANT_STOPPED_HASTY,        /* ... or as soon as its own leases have ended */
 	MUTANT_CLEAN_FLOORLESS,      /* the floor is forgotten */
 	MUTANT_CLEAN_OUTDATED,       /* an old copy of the state file is believed */
 	MUTANT_KEPT_FORGETS,         /* what an orderly stop has kept is dropped, and counts */

@@ -173,6 +173,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SYNC_SHORT] = "sync-short",
 	[MUTANT_CLEAN_ALWAYS] = "clean-always",
 	[MUTANT_CLEAN_HASTY] = "clean-hasty",
+	[MUTANT_STOPPED_HASTY] = "stopped-hasty",
 	[MUTANT_CLEAN_FLOORLESS] = "clean-floorless",
 	[MUTANT_CLEAN_OUTDATED] = "clean-outdated",
 	[MUTANT_KEPT_FORGETS] = "kept-forgets",

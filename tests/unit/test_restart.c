@@ -418,6 +418,18 @@ static void test_restart_after_an_orderly_stop_hears_the_others_out(void **state
 	assert_int_equal(n, 0);
 }
 
+/* The danger: nobody has told it anything because it had no links, and it votes as they come. */
+static void test_restart_after_an_orderly_stop_learns_over_late_links(void **state)
+{
+	(void)state;
+	struct restart r = stopped(1000, 3);
+	uint64_t n = 1;
+	struct restart_news news = at(30 * SEC);
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_ASK);
+	news.all_heard = news.others_vote = news.others_tell = news.untold = true;
+	assert_int_equal(restart_next(&r, &news, &n), RESTART_WAIT);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -436,6 +448,7 @@ int main(void)
 		cmocka_unit_test(test_restart_with_an_old_copy_of_the_file_waits_like_any_other),
 		cmocka_unit_test(test_restart_of_a_master_that_seems_new_waits_for_its_votes),
 		cmocka_unit_test(test_restart_of_a_joined_master_asks_at_once),
+		cmocka_unit_test(test_restart_after_an_orderly_stop_learns_over_late_links),
 		cmocka_unit_test(test_restart_learns_however_late_it_asks),
 		cmocka_unit_test(test_restart_waits_no_longer_where_its_vote_is_needed),
 		cmocka_unit_test(test_restart_after_an_orderly_stop_waits_for_the_leases_of_then),

@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""A master starts again, and its links break or come late.
+
+The danger: it is `active` without the locks of the others, and the restart of the next master takes them from their
+holders.
+"""
+import time
+
+from harness import PATIENT, TestCase, eventually, main, node_states
+from networks import ProxiedCluster
+
+LEASE_MS = 60000
+TO_AND_FROM_3 = [(1, 3), (3, 1), (2, 3), (3, 2)]
+
+
+class LateLinks(TestCase):
+    def stop_3_and_lock(self, cluster: ProxiedCluster) -> None:
+        self.assertEqual(cluster[3].terminate(), 0)
+        with cluster[1].client() as holder:
+            self.granted(holder.cmd("LOCK", "k", "holder", LEASE_MS))
+
+    def assert_active_with_the_lock(self, cluster: ProxiedCluster) -> None:
+        eventually(lambda: "active: this node votes" in cluster[3].log(), "master 3 is active")
+        self.assertIn("and is in sync", cluster[3].log())
+        cluster.wait_active()
+        cluster[2].kill()
+        with cluster[1].client() as holder:
+            self.granted(holder.cmd("EXTEND", "k", "holder", LEASE_MS))
+
+    def test_a_broken_link_is_no_stop_of_all_nodes(self) -> None:
+        with ProxiedCluster(3, threads=2, **PATIENT) as cluster:
+            cluster.start()
+            self.stop_3_and_lock(cluster)
+            with cluster[3].start().client() as third:
+                eventually(lambda: all(node_states(third)[other][0] == b"active" for other in (1, 2)), "links")
+            cluster.reset(TO_AND_FROM_3[:2])
+            self.assert_active_with_the_lock(cluster)
+
+    def test_links_that_come_after_the_end_of_the_saved_leases(self) -> None:
+        with ProxiedCluster(3, attempt_time=250, **PATIENT) as cluster:
+            cluster.start()
+            with cluster[3].client() as third:
+                self.granted(third.cmd("LOCK", "short", "v", 1000))
+            self.stop_3_and_lock(cluster)
+            cluster.cut(TO_AND_FROM_3, "hold")
+            cluster[3].start()
+            eventually(lambda: "resync: asking" in cluster[3].log(), "its own leases have ended")
+            time.sleep(0.5)  # nobody tells it anything for more than an attempt
+            cluster.heal()
+            self.assert_active_with_the_lock(cluster)
+
+
+if __name__ == "__main__":
+    main()
