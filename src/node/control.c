@@ -119,7 +119,7 @@ static void take_link(
 	} else {
 		if (!peering_link_down(n->peering, &link))
 			return;
-		voting_lost(n, link.node, link.peer_inc);
+		voting_lost(n, link.node, link.peer_inc, now);
 	}
 	configuration_link(n, &link, up, now);
 }

@@ -193,7 +193,7 @@ struct node {
 		uint64_t inc;                         /* of link 0; 0: none */
 		uint64_t met_inc;            /* of the first link; 0: one has gone down since */
 		bool voted;                  /* when that link was made */
-		bool lost_voter;             /* it had, and may go on unseen */
+		uint64_t counts_until;       /* mclk; as a voter, although a link has gone down */
 		uint8_t misnamed;            /* mail_adopt */
 		struct mail_peer_epoch told; /* to the shards */
 	} peers[NODE_ID_MAX + 1];
@@ -347,7 +347,7 @@ void voting_role(struct node *n, const struct membership *was, const struct cloc
 void voting_serve(struct node *n, const struct clocks *now);
 /* A link to that life of the node has been made, or has gone down. @status: as it says. */
 void voting_met(struct node *n, uint8_t node, uint64_t inc, uint8_t status);
-void voting_lost(struct node *n, uint8_t node, uint64_t inc);
+void voting_lost(struct node *n, uint8_t node, uint64_t inc, const struct clocks *now);
 /* Leases may last for @max_lease_ms from now on, and may have been granted for that long already by
  * others; a wait that is on becomes longer. Before the shards hear of it. */
 void voting_longer_lease(struct node *n, uint32_t max_lease_ms);

@@ -9,6 +9,7 @@
 enum {
 	RESYNC_REPORT_MS = 1000,
 	SPREAD_MS = 100,
+	REDIAL_ATTEMPTS = 3, /* attempt times for a broken link to come back */
 	/* A first boot votes as soon as it has heard all other masters, or those that are there
 	 * have had time to dial it: one that knows better says so then. */
 	OBJECTIONS_MS = PEERING_BACKOFF_MAX_MS + 500,
@@ -72,31 +73,17 @@ void voting_met(struct node *n, uint8_t node, uint64_t inc, uint8_t status)
 		return;
 	n->peers[node].met_inc = inc;
 	n->peers[node].voted = status == NODE_ACTIVE;
-	n->peers[node].lost_voter = false;
+	n->peers[node].counts_until = 0;
 }
 
-void voting_lost(struct node *n, uint8_t node, uint64_t inc)
+void voting_lost(struct node *n, uint8_t node, uint64_t inc, const struct clocks *now)
 {
 	if (n->peers[node].met_inc != inc)
 		return;
-	n->peers[node].lost_voter = n->peers[node].voted;
-	n->peers[node].voted = false;
-	n->peers[node].met_inc = 0;
-}
-
-/* A broken link to a master that votes must not look as if all had been stopped. */
-static bool is_away(const struct node *n, uint8_t node)
-{
-	return node != n->self.node && (!n->heard[node] || n->peers[node].lost_voter);
-}
-
-static bool all_masters_here(const struct node *n)
-{
-	const struct membership *m = &n->self.config;
-	for (unsigned i = 0; i < m->n_masters; i++)
-		if (is_away(n, m->masters[i].id))
-			return false;
-	return true;
+	bool voted = n->peers[node].voted;
+	voting_met(n, node, 0, NODE_QUARANTINE);
+	if (voted)
+		n->peers[node].counts_until = now->mclk + n->cfg.attempt_ms * MS * REDIAL_ATTEMPTS;
 }
 
 /* How many of the other masters voted when they linked. */
@@ -109,9 +96,15 @@ static unsigned others_voting(const struct node *n)
 	return votes;
 }
 
-static bool majority_votes(const struct node *n)
+/* A broken link must not look as if all had been stopped. But a master that stays away may be dead,
+ * and then this node's vote is needed. */
+static bool majority_votes(const struct node *n, const struct clocks *now)
 {
-	return others_voting(n) > n->self.config.n_masters / 2u;
+	const struct membership *m = &n->self.config;
+	unsigned votes = others_voting(n);
+	for (unsigned i = 0; i < m->n_masters; i++)
+		votes += now->mclk < n->peers[m->masters[i].id].counts_until;
+	return votes > m->n_masters / 2u;
 }
 
 /* ---- what the shards are told ---- */
@@ -211,7 +204,8 @@ static void log_active(const struct node *n, uint64_t floor_n, const struct cloc
 /* 0: it has just become a master, and has no leases of its own to wait for. */
 static uint64_t vote_by_mclk(const struct node *n, const struct clocks *now)
 {
-	uint64_t at = restart_latest_ns(&n->restart, all_masters_here(n) && !majority_votes(n));
+	uint64_t at =
+		restart_latest_ns(&n->restart, all_masters_heard(n) && !majority_votes(n, now));
 	if (n->restart.kind == RESTART_JOINED)
 		return 0;
 	return now->mclk + (at > now->slow ? at - now->slow : 0);
@@ -238,14 +232,14 @@ static void begin_to_ask(struct node *n, const struct clocks *now)
 				: "");
 }
 
-/* The masters that are away: " 2, 3". */
+/* The masters that have not accepted yet what this node claims to be: " 2, 3". */
 static void away_text(const struct node *n, char *ret, size_t bytes)
 {
 	const struct membership *m = &n->self.config;
 	size_t at = 0;
 	ret[0] = '\0';
 	for (unsigned i = 0; i < m->n_masters && at < bytes; i++)
-		if (is_away(n, m->masters[i].id))
+		if (m->masters[i].id != n->self.node && !n->heard[m->masters[i].id])
 			at += (size_t)snprintf(ret + at, bytes - at, "%s %u", at == 0 ? "" : ",",
 				m->masters[i].id);
 }
@@ -329,14 +323,13 @@ static bool untold(struct node *n, const struct clocks *now)
 static void serve_restart(struct node *n, const struct clocks *now)
 {
 	unsigned masters = n->self.config.n_masters, majority = masters / 2 + 1;
-	unsigned votes = others_voting(n);
 	struct restart_news news = {
 		.slow_ns = now->slow,
 		.wall_n = node_wall_n(),
 		.durable_n = n->durable_n,
-		.all_heard = all_masters_here(n),
-		.others_vote = majority_votes(n),
-		.others_tell = votes > masters - majority,
+		.all_heard = all_masters_heard(n),
+		.others_vote = majority_votes(n, now),
+		.others_tell = others_voting(n) > masters - majority,
 		.in_sync = in_sync(n),
 		.untold = untold(n, now),
 		.may_be_behind = members_may_be_behind(n->members),

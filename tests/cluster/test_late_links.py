@@ -6,11 +6,16 @@ holders.
 """
 import time
 
-from harness import PATIENT, TestCase, eventually, main, node_states
+from harness import PATIENT, Node, TestCase, eventually, main, node_states
 from networks import ProxiedCluster
 
 LEASE_MS = 60000
 TO_AND_FROM_3 = [(1, 3), (3, 1), (2, 3), (3, 2)]
+
+
+def start_and_link(third: Node) -> None:
+    with third.start().client() as client:
+        eventually(lambda: all(node_states(client)[other][0] == b"active" for other in (1, 2)), "links")
 
 
 class LateLinks(TestCase):
@@ -31,10 +36,23 @@ class LateLinks(TestCase):
         with ProxiedCluster(3, threads=2, **PATIENT) as cluster:
             cluster.start()
             self.stop_3_and_lock(cluster)
-            with cluster[3].start().client() as third:
-                eventually(lambda: all(node_states(third)[other][0] == b"active" for other in (1, 2)), "links")
+            start_and_link(cluster[3])
             cluster.reset(TO_AND_FROM_3[:2])
             self.assert_active_with_the_lock(cluster)
+
+    def test_a_master_that_stays_away_is_not_waited_for(self) -> None:
+        """The other danger: master 3 drops its saved locks, and all keys are shut for --max-lease."""
+        with ProxiedCluster(3, **PATIENT) as cluster:
+            cluster.start()
+            with cluster[3].client() as holder:
+                self.granted(holder.cmd("LOCK", "k", "holder", LEASE_MS))
+            self.assertEqual(cluster[3].terminate(), 0)
+            start_and_link(cluster[3])
+            cluster[2].kill()
+            eventually(lambda: "resync: asking" in cluster[3].log() or "active: " in cluster[3].log(), "it goes on")
+            self.assertInTime("resync: asking" not in cluster[3].log(), "a death within the quarantine")
+            with cluster[3].client() as holder:
+                self.granted(holder.cmd("EXTEND", "k", "holder", LEASE_MS))
 
     def test_links_that_come_after_the_end_of_the_saved_leases(self) -> None:
         with ProxiedCluster(3, attempt_time=250, **PATIENT) as cluster:
