@@ -31,20 +31,6 @@ static void probe_answered(
 	}
 }
 
-/* Only an idle one, so that extensions never wait behind more than one slow update. */
-bool borrow_for_update(struct locker_client *c, struct request *r)
-{
-	for (struct list *l = c->conns.next; r->updates_lock && l != &c->conns; l = l->next) {
-		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->lane == LANE_KEEP && conn_is_idle(conn)) {
-			request_take_off(r);
-			conn_enqueue(conn, r);
-			return true;
-		}
-	}
-	return false;
-}
-
 static struct request *find_stalled_update(const struct locker_client *c)
 {
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
@@ -67,7 +53,7 @@ void borrow_fire(struct locker_client *c, struct timer *t)
 	if (!update && !stalled)
 		return;
 	if (update)
-		(void)borrow_for_update(c, update);
+		(void)conn_lend_to_update(c, update);
 	struct conn *lender = stalled ? conn_find_lender(c) : NULL;
 	if (lender)
 		(void)request_probe(lender, probe_answered);

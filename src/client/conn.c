@@ -338,7 +338,7 @@ static void give_up(struct conn *conn)
 			conn_enqueue(lender, r);
 		else if (request_waits_on(c, r))
 			dispatch_later(c, r);
-		else if (!borrow_for_update(c, r))
+		else if (!conn_lend_to_update(c, r))
 			request_fail(c, r, conn->failure, conn->why);
 	}
 }
@@ -665,14 +665,14 @@ void conn_enqueue(struct conn *conn, struct request *r)
 		timer_set(&c->timers, &c->borrow, c->now_ns + BORROW_MS * NS_PER_MS);
 }
 
-bool conn_is_idle(const struct conn *conn)
+static bool is_idle(const struct conn *conn)
 {
 	return conn->state == CONN_READY && conn->load == 0 && !conn->retired && !conn->direct;
 }
 
 bool conn_can_lend(const struct conn *conn)
 {
-	return (conn->lane == LANE_ASK || conn->lane == LANE_LINE) && conn_is_idle(conn);
+	return (conn->lane == LANE_ASK || conn->lane == LANE_LINE) && is_idle(conn);
 }
 
 struct conn *conn_find_lender(const struct locker_client *c)
@@ -683,6 +683,20 @@ struct conn *conn_find_lender(const struct locker_client *c)
 			return conn;
 	}
 	return NULL;
+}
+
+/* Only an idle one, so that extensions never wait behind more than one slow update. */
+bool conn_lend_to_update(struct locker_client *c, struct request *r)
+{
+	for (struct list *l = c->conns.next; r->updates_lock && l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (conn->lane == LANE_KEEP && is_idle(conn)) {
+			request_take_off(r);
+			conn_enqueue(conn, r);
+			return true;
+		}
+	}
+	return false;
 }
 
 void conn_dispatch_again(struct locker_client *c, struct request *r)

@@ -338,9 +338,8 @@ enum { BORROW_MS = 50 }; /* a new connection has this time to come up */
 bool conn_can_lend(const struct conn *conn);
 /* NULL: none can. */
 struct conn *conn_find_lender(const struct locker_client *c);
-bool conn_is_idle(const struct conn *conn);
 /* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP. */
-bool borrow_for_update(struct locker_client *c, struct request *r);
+bool conn_lend_to_update(struct locker_client *c, struct request *r);
 void borrow_fire(struct locker_client *c, struct timer *t);
 
 /* ---- the end of a client ---- */
