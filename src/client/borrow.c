@@ -1,7 +1,7 @@
 /* A handshake may wait behind a crowd, and a lease does not wait. So extensions and releases whose
  * connection is slow to come up borrow an idle one of another lane. That one may hang, or its node
  * may have no quorum: it is asked first, while the handshake goes on. The update of a lock
- * borrows theirs in turn. */
+ * borrows theirs in turn, without that question. */
 #include "client/internal.h"
 
 static struct conn *find_stalled(const struct locker_client *c)
