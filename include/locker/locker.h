@@ -404,10 +404,9 @@ LOCKER_API enum locker_outcome locker_acquire_async(
 
 /* Let the lease end @ttl_ms from now, and never earlier than before. For locks that are not
  * extended by themselves. LOCKER_LOST: not held. LOCKER_NOTOWNER, LOCKER_NOTFOUND: the lock is
- * gone. After all others it stands as before. A client with several nodes leaves a silent one
- * after half of the remaining lease (seven eighths with --shard-ports; 50 ms at least), or after
- * the answer timeout if that is sooner. So extend while more than twice the time of a slow answer
- * is left. */
+ * gone. After all others it stands as before. When half of the remaining lease (50 ms at least)
+ * has passed without an answer, the client asks its next node too. Either node may then extend it.
+ */
 LOCKER_API enum locker_outcome locker_extend(
 	struct locker_lock *lock, int64_t ttl_ms, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_extend_async(

@@ -20,6 +20,7 @@ enum {
 static const size_t loads_max[] = {
 	[LANE_ASK] = SIZE_MAX,
 	[LANE_KEEP] = SIZE_MAX,
+	[LANE_HEDGE] = SIZE_MAX,
 	[LANE_PULSE] = SIZE_MAX,
 	[LANE_WAIT] = 1,
 	[LANE_RAW] = 1,

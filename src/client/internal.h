@@ -134,6 +134,7 @@ enum locker_outcome client_new(const struct locker_client_options *options,
 enum lane {
 	LANE_ASK,
 	LANE_KEEP,    /* extensions and releases */
+	LANE_HEDGE,   /* copies of slow extensions, at another node; closed when idle */
 	LANE_PULSE,   /* is this very node alive? */
 	LANE_WAIT,    /* one command that blocks for each connection */
 	LANE_RAW,     /* locker_ask(): one command that may block, and replies of any size */
@@ -174,8 +175,9 @@ struct request {
 	request_fn done;               /* NULL: nobody cares */
 	news_fn news;                  /* VERB_OBSERVE */
 	void *context;
-	struct node *node; /* VERB_PING, VERB_REACH: whom it is for; else NULL */
-	struct raw *raw;   /* VERB_RAW; it belongs to the request */
+	struct node *node;     /* VERB_PING, VERB_REACH: whom it is for; else NULL */
+	struct raw *raw;       /* VERB_RAW; it belongs to the request */
+	struct request *hedge; /* its copy at another node; NULL: none is under way */
 	struct instant sent_at;
 	uint64_t name;       /* standing: the node's number for it, or the hash of the key */
 	int64_t end_ns;      /* of all tries */
@@ -193,6 +195,7 @@ struct request {
 	bool stands; /* the node has taken it up, and will say more */
 	bool updates_lock; /* no extension of that lock goes out meanwhile */
 	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
+	bool is_hedge;     /* context is the request that it copies */
 	bool twice;        /* two answers are due */
 	uint8_t text[];
 };
@@ -213,6 +216,9 @@ struct request *request_pulse(struct locker_client *c, enum locker_verb verb, st
 	request_fn done, void *context);
 /* VERB_REACH on this very connection, which is its context. */
 struct request *request_probe(struct conn *conn, request_fn done);
+/* Ask the next node too, and go on listening to the first: that may hang, or all may be slow.
+ * The first clear answer ends @r, which is an EXTEND. */
+void request_hedge(struct locker_client *c, struct request *r);
 /* In the background. No memory for that is no error: leases end by themselves. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token);
 /* The same, and the lease ends after @ttl_ms, however long it was. Only for a value that no other
@@ -230,6 +236,8 @@ int request_encode(struct request *r, struct locker_client *c, struct buf *out);
 /* 0: answered and freed; -ENOLINK: the same, and another node behind the client's only address may
  * do better; -EAGAIN: this node cannot serve it, try another; -EPROTO: this is no answer to it. */
 int request_answer(struct locker_client *c, struct request *r, const struct resp_value *v);
+/* Call @r->done, and free @r. */
+void request_finish(struct locker_client *c, struct request *r, struct locker_reply *reply);
 /* It cannot be answered any more; @failure: what is wrong with the nodes. */
 void request_fail(
 	struct locker_client *c, struct request *r, enum locker_outcome failure, const char *why);
@@ -241,6 +249,12 @@ void request_left(struct locker_client *c, struct request *r);
 /* The end of a wait came while the word that it is unwanted was on its way, which will be answered
  * too. False: @v is no answer to it. */
 bool request_crossed(struct locker_client *c, struct request *r, const struct resp_value *v);
+
+/* Of an EXTEND or UPDATE: no other node would answer differently. */
+static inline bool outcome_is_clear(enum locker_outcome outcome)
+{
+	return outcome == LOCKER_OK || outcome == LOCKER_NOTOWNER || outcome == LOCKER_NOTFOUND;
+}
 
 /* Fill @reply from the answer @v to a command of @verb. False: that is none. */
 bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locker_reply *reply);

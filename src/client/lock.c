@@ -228,6 +228,7 @@ static enum locker_outcome send(struct locker_lock *l, const struct locker_comma
 		return LOCKER_MEMORY;
 	r->updates_lock = command->verb == LOCKER_UPDATE;
 	l->request = r;
+	l->hedge_ns = NEVER_NS;
 	l->hearer = hearer;
 	return LOCKER_OK;
 }
@@ -243,24 +244,37 @@ static enum locker_outcome send_release(struct locker_lock *l, struct hearer *he
 	return outcome;
 }
 
-/* The caller chooses when to extend, and for how long. A node that hangs gets half of what is left.
- */
-static int64_t patience_by_hand_ns(const struct locker_lock *l)
+static void schedule(struct locker_lock *l)
 {
-	const struct locker_client *c = l->client;
-	int64_t ns = (l->until_ns - c->now_ns) / 2;
+	int64_t at_ns = l->until_ns;
 
-	if (ns < PATIENCE_MIN_MS * NS_PER_MS)
-		ns = PATIENCE_MIN_MS * NS_PER_MS;
-	return c->n_nodes > 1 && ns < c->answer_ns ? ns : c->answer_ns;
+	if (!l->warned && l->until_ns - l->risk_ns < at_ns)
+		at_ns = l->until_ns - l->risk_ns;
+	if (l->extend && !l->request && l->extend_ns < at_ns)
+		at_ns = l->extend_ns;
+	if (l->request && l->hedge_ns < at_ns)
+		at_ns = l->hedge_ns;
+	timer_set(&l->client->timers, &l->timer, at_ns);
 }
 
+/* The caller chooses when to extend, so the lease may be nearly over. A second node gets half of
+ * what is left. */
 static enum locker_outcome send_extend(struct locker_lock *l, int64_t ttl_ms, struct hearer *hearer)
 {
+	const struct locker_client *c = l->client;
 	struct locker_command command = command_of(l, LOCKER_EXTEND);
+	int64_t alone_ns = (l->until_ns - c->now_ns) / 2;
 
+	if (alone_ns < PATIENCE_MIN_MS * NS_PER_MS)
+		alone_ns = PATIENCE_MIN_MS * NS_PER_MS;
 	command.ttl_ms = ttl_ms;
-	return send(l, &command, l->client->call_ns, patience_by_hand_ns(l), lock_extended, hearer);
+	enum locker_outcome outcome =
+		send(l, &command, c->call_ns, c->answer_ns, lock_extended, hearer);
+	if (c->n_nodes > 1) {
+		l->hedge_ns = c->now_ns + alone_ns;
+		schedule(l);
+	}
+	return outcome;
 }
 
 /* No extension goes out meanwhile, so it ends while there is still time for one. */
@@ -304,17 +318,6 @@ static void send_queued(struct locker_lock *l)
 }
 
 /* ---- keeping it ---- */
-
-static void schedule(struct locker_lock *l)
-{
-	int64_t at_ns = l->until_ns;
-
-	if (!l->warned && l->until_ns - l->risk_ns < at_ns)
-		at_ns = l->until_ns - l->risk_ns;
-	if (l->extend && !l->request && l->extend_ns < at_ns)
-		at_ns = l->extend_ns;
-	timer_set(&l->client->timers, &l->timer, at_ns);
-}
 
 static void promised(struct locker_lock *l, const struct request *r, int64_t valid_ms)
 {
@@ -362,6 +365,10 @@ static void lock_timer(struct locker_client *c, struct timer *t)
 	}
 	if (l->extend && !l->request && c->now_ns >= l->extend_ns)
 		extend_by_itself(l);
+	if (l->request && c->now_ns >= l->hedge_ns) {
+		l->hedge_ns = NEVER_NS;
+		request_hedge(c, l->request);
+	}
 	/* A promise that came meanwhile has set it already, to the same. */
 	schedule(l);
 }
@@ -404,10 +411,7 @@ static void lock_extended(
 /* True: it is known which value the lock has. */
 static bool settle(struct locker_lock *l, enum locker_outcome outcome)
 {
-	bool is_clear =
-		outcome == LOCKER_OK || outcome == LOCKER_NOTOWNER || outcome == LOCKER_NOTFOUND;
-
-	l->unsettled = !is_clear && (l->unsettled || outcome == LOCKER_UNKNOWN);
+	l->unsettled = !outcome_is_clear(outcome) && (l->unsettled || outcome == LOCKER_UNKNOWN);
 	if (l->unsettled)
 		return false;
 	if (outcome == LOCKER_OK) {

@@ -45,6 +45,7 @@ struct locker_lock {
 
 	struct request *request;
 	struct hearer *hearer; /* of the request; NULL: nobody asked for it */
+	int64_t hedge_ns;      /* when a second node gets the request too */
 	enum lock_queued queued;
 	int64_t queued_ttl_ms;
 	struct lock_value *queued_value;

@@ -26,7 +26,7 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case LOCKER_EXTEND:
 	case LOCKER_RELEASE:
 	case VERB_SHORTEN:
-		return LANE_KEEP;
+		return r->is_hedge ? LANE_HEDGE : LANE_KEEP;
 	case LOCKER_LOCK:
 		if (waits(r) && !c->no_async)
 			return LANE_LINE;
@@ -200,6 +200,8 @@ int request_encode(struct request *r, struct locker_client *c, struct buf *out)
 {
 	if (r->stands)
 		return encode_leaving(r, out);
+	if (r->is_hedge && r->unwanted)
+		return 1;
 	int result =
 		r->command.verb == VERB_OBSERVE ? encode_observe(r, c, out) : encode(r, c, out);
 	if (result < 0)
@@ -224,11 +226,15 @@ void request_take_off(struct request *r)
 	r->on_wire = r->stands = r->twice = false;
 }
 
-static void finish(struct locker_client *c, struct request *r, struct locker_reply *reply)
+void request_finish(struct locker_client *c, struct request *r, struct locker_reply *reply)
 {
 	request_take_off(r);
 	timer_cancel(&c->timers, &r->timer);
 	timer_unreserve(&c->timers);
+	if (r->hedge) {
+		r->hedge->done = NULL;
+		r->hedge->unwanted = true;
+	}
 	reply->attempts = r->attempts;
 	if (r->done)
 		r->done(c, r, reply);
@@ -324,7 +330,7 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	bool cut_off = reply.outcome == LOCKER_NOQUORUM || reply.outcome == LOCKER_UNKNOWN;
 	reply.outcome = of_all_tries(r, reply.outcome);
 	reply.left_ms = left_ms(c, r, reply.valid_ms);
-	finish(c, r, &reply);
+	request_finish(c, r, &reply);
 	return elsewhere && cut_off && c->n_nodes == 1 ? -ENOLINK : 0;
 }
 
@@ -342,7 +348,7 @@ void request_fail(
 			reply.outcome = r->refusal;
 	}
 	(void)snprintf(reply.message, sizeof reply.message, "%s", why);
-	finish(c, r, &reply);
+	request_finish(c, r, &reply);
 }
 
 bool request_may_repeat(const struct locker_client *c, const struct request *r)

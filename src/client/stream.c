@@ -199,7 +199,7 @@ static void encode_queued(struct conn *conn)
 
 void conn_flush(struct conn *conn)
 {
-	if (conn->retired && conn->load == 0) {
+	if ((conn->retired || conn->lane == LANE_HEDGE) && conn->load == 0) {
 		conn_end(conn);
 		return;
 	}

@@ -170,6 +170,42 @@ struct request *request_raw(
 	return submit(c, &like);
 }
 
+static void hedge_done(
+	struct locker_client *c, struct request *hedge, const struct locker_reply *reply)
+{
+	struct request *r = hedge->context;
+	struct conn *overtaken = r->on_wire ? r->conn : NULL;
+	struct locker_reply copy;
+
+	r->hedge = NULL;
+	r->attempts += hedge->attempts;
+	if (!outcome_is_clear(reply->outcome))
+		return;
+	if (overtaken)
+		put_slow_key_last(&overtaken->sent);
+	request_take_off(r);
+	if (overtaken)
+		conn_time_out(overtaken);
+	r->sent_at = hedge->sent_at;
+	reply_copy(&copy, reply);
+	request_finish(c, r, &copy);
+}
+
+void request_hedge(struct locker_client *c, struct request *r)
+{
+	struct request like = {.command = r->command,
+		.done = hedge_done,
+		.context = r,
+		.is_hedge = true,
+		.answer_ns = r->answer_ns,
+		.end_ns = r->end_ns};
+
+	if (c->preferred == r->conn->node)
+		c->preferred = (c->preferred + 1) % c->n_nodes;
+	r->hedge = submit(c, &like);
+	r->unsure |= r->hedge != NULL;
+}
+
 static void submit_in_background(struct locker_client *c, const struct locker_command *command)
 {
 	struct request *r = request_submit(c, command, c->call_ns, c->answer_ns, NULL, NULL);

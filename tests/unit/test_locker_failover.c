@@ -85,6 +85,62 @@ static void extension_by_hand_leaves_a_hung_node_within_the_lease(void **state)
 	assert_true(locker_lock_valid(lock));
 }
 
+struct both {
+	const struct fake_command *first, *second;
+};
+
+static struct both extend_at_both_nodes(void)
+{
+	heard.calls = 0;
+	pass(TTL_MS / 3);
+	const struct fake_command *first = extend();
+	pass(TTL_MS / 3);
+	return (struct both){first, world_expect_start(&world, 1, "EXTEND k")};
+}
+
+static void slow_answer_still_counts_after_the_next_node_was_asked(void **state)
+{
+	struct both asked = extend_at_both_nodes();
+	answer(asked.first, granted);
+	assert_int_equal(heard.reply.outcome, LOCKER_OK);
+	answer(asked.second, GRANT("7", "60000"));
+	assert_int_equal(heard.calls, 1);
+	assert_int_equal(locker_lock_remaining_ms(lock), 2999 - TTL_MS / 3);
+	assert_int_equal(extend()->fd, asked.first->fd);
+}
+
+static void client_moves_to_the_node_that_has_answered_first(void **state)
+{
+	answer(extend_at_both_nodes().second, granted);
+	assert_int_equal(locker_lock_remaining_ms(lock), 2999);
+	submit(LOCKER_RELEASE, "other");
+	(void)world_expect_start(&world, 1, "RELEASE other");
+}
+
+static void refusal_of_the_second_node_leaves_the_first_its_time(void **state)
+{
+	struct both asked = extend_at_both_nodes();
+	answer(asked.second, "-BUSY try again\r\n");
+	assert_int_equal(heard.calls, 0);
+	answer(asked.first, granted);
+	assert_int_equal(heard.reply.outcome, LOCKER_OK);
+}
+
+static void refusal_of_the_first_node_does_not_speak_for_the_second(void **state)
+{
+	answer(extend_at_both_nodes().first, "-BUSY try again\r\n");
+	assert_int_equal(heard.reply.outcome, LOCKER_UNKNOWN);
+}
+
+static void freed_lock_is_released_when_the_second_node_answers(void **state)
+{
+	struct both asked = extend_at_both_nodes();
+	locker_lock_free(lock);
+	lock = NULL;
+	answer(asked.second, granted);
+	(void)world_expect_start(&world, 1, "RELEASE k");
+}
+
 static void lease_that_was_made_long_has_time_for_a_slow_node(void **state)
 {
 	answer(extend(), GRANT("7", "60000"));
@@ -99,9 +155,10 @@ static void slow_key_goes_last_at_the_next_node_and_keeps_its_order(void **state
 	submit(LOCKER_RELEASE, "slow");
 	(void)world_expect_start(&world, 0, "EXTEND slow");
 	(void)world_expect_start(&world, 0, "RELEASE slow");
-	(void)extend();
-	pass(TTL_MS / 2);
-	(void)world_expect_start(&world, 1, "EXTEND k");
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 0, "RELEASE k");
+	pass(TTL_MS / 4);
+	(void)world_expect_start(&world, 1, "RELEASE k");
 	(void)world_expect_start(&world, 1, "EXTEND slow");
 	(void)world_expect_start(&world, 1, "RELEASE slow");
 }
@@ -202,6 +259,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(extension_by_hand_leaves_a_hung_node_within_the_lease),
+		TEST(slow_answer_still_counts_after_the_next_node_was_asked),
+		TEST(client_moves_to_the_node_that_has_answered_first),
+		TEST(refusal_of_the_second_node_leaves_the_first_its_time),
+		TEST(refusal_of_the_first_node_does_not_speak_for_the_second),
+		TEST(freed_lock_is_released_when_the_second_node_answers),
 		TEST(lease_that_was_made_long_has_time_for_a_slow_node),
 		TEST(slow_key_goes_last_at_the_next_node_and_keeps_its_order),
 		TEST(update_does_not_wait_for_a_handshake),

@@ -367,12 +367,12 @@ static void test_lock_over_while_extended_by_hand(void **state)
 	acquire();
 	heard.calls = 0;
 	assert_int_equal(locker_extend_async(lock, 900, heard_fn, &heard), LOCKER_OK);
-	world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
+	struct fake_command *extend = world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
 	world_pass(&world, 900);
 	assert_int_equal(world_await(&world, &heard), LOCKER_LOST);
 	assert_int_equal(events.gone, 1);
-	world_answer(&world, world_expect(&world, 1, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
-	world_expect(&world, 1, "RELEASE k v TOKEN 7");
+	world_answer(&world, extend, GRANT("7", "899"));
+	world_expect(&world, 0, "RELEASE k v TOKEN 7");
 	assert_false(locker_lock_valid(lock));
 }
 
