@@ -17,7 +17,6 @@ enum {
 	MAX_WAITERS_PER_KEY = 16384,
 	PEER_LINKS_MAX = NODE_ID_MAX, /* one a node and thread */
 	PEER_INPUT_BYTES = 2 * FRAME_MAX_BYTES,
-	PEER_OUTPUT_BYTES = 8 << 20,
 	PAGE_BYTES = 4096,
 	HUGE_BYTES = 2 * 1024 * 1024,
 	PAGED_AHEAD_BYTES = 512 * 1024,
@@ -261,7 +260,7 @@ static int build(struct shard_thread *t)
 		.input_max_bytes = n->cfg.input_limit_bytes,
 		.peer_input_max_bytes = PEER_INPUT_BYTES,
 		.output_max_bytes = n->cfg.output_limit_bytes,
-		.peer_output_max_bytes = PEER_OUTPUT_BYTES,
+		.peer_output_max_bytes = PEER_OUTPUT_MAX_BYTES,
 		.clock_view = &t->clock,
 		.spin_us = n->cfg.spin_us,
 	};

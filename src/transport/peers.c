@@ -11,7 +11,7 @@ static const uint64_t silence_ns = 5ull * 1000 * 1000 * 1000;
 
 enum {
 	MAIL_BACKLOG_MAX_BYTES =
-		4 << 20, /* overflow towards another thread: beyond, as BACKLOG_MAX_BYTES */
+		4 << 20, /* overflow towards another thread: beyond, messages are lost */
 };
 
 struct peers *peers_new(struct shard *s)

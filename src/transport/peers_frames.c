@@ -6,7 +6,8 @@
 static const uint64_t heartbeat_ns = (uint64_t)HEARTBEAT_MS * 1000 * 1000;
 
 enum {
-	BACKLOG_MAX_BYTES = 8 << 20, /* unsent on a link: beyond, all of it would arrive too old */
+	BACKLOG_BYTES = 8 << 20, /* unsent on a link: beyond, it takes only small messages */
+	SMALL_BYTES = 512,
 };
 
 /* kappa = (1 + rho) / (1 - rho), protocol.md 2.1 */
@@ -93,13 +94,29 @@ bool frame_open(struct shard *s, struct peer_link *pl)
 	return true;
 }
 
+static size_t unsent_bytes(const struct peer_link *pl)
+{
+	return pl->link->out.len + pl->link->in_flight_bytes;
+}
+
+/* A burst of large values must not cost all clients the link. So a link with a backlog loses large
+ * messages first, and the peer is told. True: this one is lost. */
+__attribute__((cold)) static bool shed(struct shard *s, struct peer_link *pl, size_t bytes)
+{
+	if (unsent_bytes(pl) + MSG_MAX_BYTES > PEER_OUTPUT_MAX_BYTES)
+		link_drop(s, pl, "it does not take what is sent to it");
+	if (bytes <= SMALL_BYTES)
+		return false;
+	s->peers->peer[pl->node]->count.msgs_dropped++;
+	pl->lost = true;
+	return true;
+}
+
 /* Where at most @bytes more go, in the frame of this loop; NULL: they are lost. */
 static struct buf *link_room(struct shard *s, struct peer_link *pl, size_t bytes)
 {
 	struct buf *out = &pl->link->out;
 
-	if (!pl->dropped && out->len + pl->link->in_flight_bytes + bytes > BACKLOG_MAX_BYTES)
-		link_drop(s, pl, "it does not take what is sent to it");
 	if (pl->open && out->len - pl->frame_at + bytes > FRAME_MAX_BYTES)
 		frame_finish(s, pl);
 	if (!pl->dropped && (pl->open || frame_open(s, pl)))
@@ -123,6 +140,8 @@ static void link_written(struct shard *s, struct peer_link *pl, int result, uint
 
 void link_append(struct shard *s, struct peer_link *pl, struct bytes msg, uint64_t birth)
 {
+	if (unsent_bytes(pl) > BACKLOG_BYTES && shed(s, pl, msg.len))
+		return;
 	struct buf *out = link_room(s, pl, msg.len);
 	if (out != NULL)
 		link_written(s, pl, buf_append(out, msg.p, msg.len), birth);
@@ -130,6 +149,8 @@ void link_append(struct shard *s, struct peer_link *pl, struct bytes msg, uint64
 
 struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg *m)
 {
+	if (unsent_bytes(pl) > BACKLOG_BYTES && shed(s, pl, (size_t)m->key.len + m->value.len))
+		return (struct bytes){0};
 	struct buf *out = link_room(s, pl, MSG_MAX_BYTES);
 	if (out == NULL)
 		return (struct bytes){0};

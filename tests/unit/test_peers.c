@@ -534,6 +534,30 @@ static void test_peers_split_what_is_too_long_for_a_frame(void **state)
 	node_fini(&b);
 }
 
+/* Danger: one client's burst of large values cuts the node off, and all extensions fail. */
+static void test_peers_backlog_loses_large_messages_and_tells_the_peer(void **state)
+{
+	struct node n;
+	struct raw r;
+	struct frame_header h;
+	node_init(&n, 1, 1);
+	raw_connect(&r, &n, 0, 1);
+	raw_send(&r);
+	node_loops(&n, 1);
+	struct buf *got = &r.end->other->inbox;
+	got->len = 0;
+	r.end->link.in_flight_bytes = 9 << 20;
+	queue_large(&n, 1);
+	queue_msg(&n, 0, RAW_ID, "small", 0);
+	node_loops(&n, 1);
+	assert_false(r.end->close_wanted);
+	assert_int_equal(info_of(&n, 0, RAW_ID).msgs_dropped, 1);
+	assert_non_null(memmem(got->data, got->len, "small", 5));
+	assert_true(raw_receive(&r, &h) && h.echo_mclk != 0);
+	assert_true(raw_receive(&r, &h) && h.echo_mclk == 0); /* the word of a loss */
+	node_fini(&n);
+}
+
 static void test_peers_drop_a_link_that_takes_nothing(void **state)
 {
 	struct node n;
@@ -554,6 +578,11 @@ static void test_peers_drop_a_link_that_takes_nothing(void **state)
 		assert_true(r.end->link.in_flight_bytes + r.end->link.out.len <= 9 << 20);
 	}
 	assert_true(info_of(&n, 0, RAW_ID).msgs_dropped > 0);
+	for (unsigned i = 0; i < 200000 && !r.end->close_wanted; i++) {
+		queue_msg(&n, 0, RAW_ID, "k", 0);
+		node_loops(&n, 1);
+	}
+	assert_true(r.end->link.in_flight_bytes + r.end->link.out.len <= PEER_OUTPUT_MAX_BYTES);
 	expect_dropped(&r);
 	node_fini(&n);
 }
@@ -724,6 +753,7 @@ int main(void)
 		T(test_peers_count_time_in_a_mailbox_as_age),
 		T(test_peers_drop_a_link_for_what_another_shard_finds),
 		T(test_peers_split_what_is_too_long_for_a_frame),
+		T(test_peers_backlog_loses_large_messages_and_tells_the_peer),
 		T(test_peers_drop_a_link_that_takes_nothing),
 		T(test_shard_passes_control_mail_to_the_engine),
 		T(test_shard_says_once_that_it_is_drained),

@@ -245,6 +245,9 @@ struct mail_link {
 	uint64_t peer_inc;
 };
 
+/* Unsent on a link to another node. Beyond, the link is dropped. */
+enum { PEER_OUTPUT_MAX_BYTES = 12 << 20 };
+
 /* Which shard serves a key. */
 static inline unsigned shard_of_key(uint64_t hash, uint16_t slots, unsigned threads)
 {
