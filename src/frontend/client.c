@@ -203,7 +203,7 @@ static bool any_crowded(const struct shard *s)
 /* May the next request be parsed? */
 static enum block why_not(const struct shard *s, const struct client_conn *conn, uint8_t first)
 {
-	if (client_unsent_bytes(conn) > s->cfg.output_soft_bytes && !client_is_ending(s, conn))
+	if (client_unsent_bytes(conn) > s->cfg.output_soft_bytes && client_may_read_slowly(s, conn))
 		return BLOCK_OUTPUT;
 	if (pending_full(conn) || conn->barrier)
 		return BLOCK_CALL;

@@ -118,6 +118,7 @@ struct client_conn {
 	bool quit;    /* close once the last reply is in the output; parse no more */
 	bool barrier; /* an unfinished command holds up all others */
 	bool ending;  /* no more input comes: close once what was received is done and answered */
+	bool killed;  /* the node has ended its input */
 	bool feeding; /* inside client_data() */
 	bool resumed; /* its next input is what was kept */
 	uint8_t look; /* enum look */
@@ -313,6 +314,13 @@ void client_finish(struct shard *s, struct client_conn *conn);
 static inline bool client_is_ending(const struct shard *s, const struct client_conn *conn)
 {
 	return s->draining || conn->ending;
+}
+
+/* Do its commands wait until it has read earlier answers? A client that has closed only its
+ * sending side still reads. */
+static inline bool client_may_read_slowly(const struct shard *s, const struct client_conn *conn)
+{
+	return !s->draining && !conn->killed && !conn->link->unheard;
 }
 
 /* ---- presence.c ---- */

@@ -73,8 +73,7 @@ static void end_waits(struct shard *s, struct client_conn *conn)
 		async_cancel_all(s, conn);
 	end_waits_of(s, conn, &conn->calls);
 	end_waits_of(s, conn, &conn->in_line);
-	/* Who does not read holds up the rest of its commands no longer. */
-	if (!conn->closing && conn->blocked == BLOCK_OUTPUT)
+	if (!conn->closing && conn->blocked == BLOCK_OUTPUT && !client_may_read_slowly(s, conn))
 		client_block(s, conn, BLOCK_TURN);
 }
 
@@ -108,10 +107,11 @@ void client_ended(struct shard *s, struct link *link)
 
 void client_finish(struct shard *s, struct client_conn *conn)
 {
-	if (conn->ending) {
+	if (conn->killed) {
 		client_drop(s, conn, true);
 		return;
 	}
+	conn->killed = true;
 	s->env->ops->end_input(s->env, conn->link);
 	finish(s, conn);
 }

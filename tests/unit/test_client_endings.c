@@ -299,6 +299,37 @@ static void test_ending_killed_client_is_answered(void **state)
 	assert_true(x->close_wanted && x->flushed);
 }
 
+static void test_ending_kill_after_a_half_close_drops_no_release(void **state)
+{
+	struct wire *x = dial(0), *killer = dial(0);
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	say(x, with("EXTEND $ v 100", key));
+	say(x, with("RELEASE $ v", key));
+	end_input(x);
+	say(killer, "CLIENT KILL ID 100");
+	turns(3);
+	complete(key, granted);
+	turn();
+	assert_non_null(op_on(key));
+}
+
+/* Danger: its answers pile up to the output limit, and its last commands are lost. */
+static void test_ending_half_closed_client_may_read_slowly_until_it_is_killed(void **state)
+{
+	struct wire *x = dial(0), *killer = dial(0);
+	w.sh[0].cfg.output_soft_bytes = 5;
+	type_line(x, "PING\r\nPING\r\nPING\r\n");
+	end_input(x);
+	turns(2);
+	expect(x, "+PONG\r\n");
+	turns(2);
+	assert_true(x->link.paused);
+	say(killer, "CLIENT KILL ID 100");
+	turns(3);
+	expect(x, "+PONG\r\n+PONG\r\n");
+}
+
 static void test_ending_killed_twice_is_closed(void **state)
 {
 	(void)state;
@@ -441,6 +472,8 @@ int main(void)
 		TEST(test_ending_dead_waiter_gets_nothing),
 		TEST(test_ending_new_grant_is_looked_at_before_the_loop_sleeps),
 		TEST(test_ending_killed_client_is_answered),
+		TEST(test_ending_kill_after_a_half_close_drops_no_release),
+		TEST(test_ending_half_closed_client_may_read_slowly_until_it_is_killed),
 		TEST(test_ending_killed_twice_is_closed),
 		TEST(test_ending_node_finishes_what_runs),
 		TEST(test_ending_node_hears_last_words),
