@@ -228,11 +228,17 @@ static bool is_secret(const struct lua *l, const struct lua_value *v)
 	return v->type == LUA_STRING && v->text.p == l->secret.p && l->secret.p != NULL;
 }
 
+/* Seconds are rounded up, so they are never 0 or less. */
+static bool may_be_time_left(const struct lua_value *n, const struct lua_value *left)
+{
+	return n->type == LUA_NUMBER &&
+	       (left->type == LUA_LEFT || (left->type == LUA_LEFT_S && n->number > 0));
+}
+
 static bool equal(struct lua *l, const struct lua_value *a, const struct lua_value *b)
 {
 	if (a->type != b->type) {
-		bool left = a->type == LUA_LEFT ? b->type == LUA_NUMBER
-						: b->type == LUA_LEFT && a->type == LUA_NUMBER;
+		bool left = may_be_time_left(a, b) || may_be_time_left(b, a);
 		return left ? lua_fail(l, "it compares the time left of a lease") : false;
 	}
 	if (a->type == LUA_NIL)

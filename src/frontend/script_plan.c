@@ -357,7 +357,7 @@ static bool plan_replies(const struct trace t[STATES], struct script_plan *p)
 		if (!encode_reply(&t[i].result, &r[i]))
 			return refuse(p, "it answers with what cannot be told here");
 	if (p->verb == PLAN_TAKE && r[FREE] != r[MINE] &&
-		(t[FREE].result.type < LUA_STRING ||
+		(t[FREE].result.type < LUA_STRING || t[MINE].result.type < LUA_STRING ||
 			!bytes_eq(t[FREE].result.text, t[MINE].result.text)))
 		return refuse(p, "it answers differently when it takes a lock and when it extends "
 				 "it");

@@ -133,6 +133,10 @@ static void test_script_plan_refused(void **state)
 		"return 'a\\'b'",
 		"if " GET " == ARGV[1] then return " DEL,
 		"x = 1",
+		"if " GET " == ARGV[1] and redis.call('ttl', KEYS[1]) ~= 30 then return " DEL
+		" end",
+		"if redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', 9) then return '' end "
+		"if " GET " == ARGV[1] then return -1 end return 0",
 		"return 1 end",
 		"return (",
 		"return ARGV[1][1]",
