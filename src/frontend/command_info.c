@@ -161,7 +161,7 @@ static struct node_view view_peer(const struct shard *s, const struct tally *t, 
 	v.state = state_name(p->state);
 	v.slots_voting = p->slots_voting;
 	v.slots_in_sync = p->slots_in_sync;
-	v.lag_ms = p->lag_ms == UINT32_MAX ? -1 : (int64_t)p->lag_ms;
+	v.lag_ms = p->lag_ms == UINT32_MAX ? -1 : (int64_t)p->lag_ms + v.heard_ms;
 	return v;
 }
 

@@ -147,6 +147,7 @@ static void answer(struct shard *s, const struct ask *ask, struct tally *t, stru
 	for (unsigned i = 0; i < LIMITS; i++)
 		t->limits[i] = atomic_load_explicit(&s->hits->n[i], memory_order_relaxed);
 	memcpy(t->denied, c->denied, sizeof t->denied);
+	shard_age_copy(s);
 	engine_stats(s->engine, &t->stats);
 	t->no_copy = no_copy(s, &t->stats);
 	switch (ask->question) {

@@ -245,6 +245,8 @@ static bool progress_wanted(const struct shard *s)
 static void report_progress(struct shard *s)
 {
 	struct engine_stats e;
+	if (s->now.mclk >= s->progress_at)
+		shard_age_copy(s);
 	engine_stats(s->engine, &e);
 	struct mail_progress p = {
 		.slots_voting = e.slots_voting,

@@ -289,6 +289,19 @@ class Costs(Case):
             eventually(lambda: 0 <= node_rows(replica)[4][b"lag-ms"] < 2000, "a fresh copy")
         cluster.close()
 
+    def test_lag_grows_while_nothing_happens(self) -> None:
+        """The danger: a client checks the lag, and trusts a copy of any age."""
+        cluster = self.replicated()
+        master, replica = self.connect(1, cluster), self.connect(4, cluster)
+        eventually(lambda: node_rows(master)[4][b"lag-ms"] >= 0, "a master shows the lag")
+        cluster[4].pause()
+        eventually(lambda: node_rows(master)[4][b"lag-ms"] > 1000, "the lag of a replica that hangs")
+        cluster[4].resume()
+        for number in (1, 2, 3):
+            cluster[number].kill()
+        eventually(lambda: node_rows(replica)[4][b"lag-ms"] > 3000, "the lag of a replica without masters")
+        cluster.close()
+
     def test_no_release_without_a_quorum(self):
         cluster = self.replicated()
         replica = self.connect(4, cluster)

@@ -82,3 +82,11 @@ static inline uint8_t shard_state(const struct shard *s)
 {
 	return node_state(s->status.status, s->status.slots_in_sync, s->cfg.engine.slots);
 }
+
+/* Call before the lag is read. The engine counts it up to its last step, and a replica without a
+ * link to a master takes none. */
+static inline void shard_age_copy(struct shard *s)
+{
+	if (s->status.status == NODE_REPLICA)
+		shard_step(s, &(struct event){.type = EV_TICK});
+}
