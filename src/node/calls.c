@@ -207,6 +207,10 @@ static enum locker_outcome ask(struct locker_node *node, const struct locker_com
 	enum locker_outcome bad = check(n, command, ret_why);
 	if (bad != LOCKER_OK)
 		return bad;
+	if (command->verb == LOCKER_LOCK && node->told) {
+		*ret_why = "the node was stopped";
+		return LOCKER_CLOSED;
+	}
 	char probe[KEY_MAX_BYTES];
 	*ret_asked = instant_now();
 	struct guest_call call = {.guest = {.answer = answer,

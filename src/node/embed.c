@@ -229,7 +229,7 @@ bool locker_node_ready(struct locker_node *node)
 {
 	const struct node *n =
 		node == NULL ? NULL : atomic_load_explicit(&node->open, memory_order_acquire);
-	return n != NULL && atomic_load_explicit(&n->ready, memory_order_acquire);
+	return n != NULL && !node->told && atomic_load_explicit(&n->ready, memory_order_acquire);
 }
 
 void locker_node_address(struct locker_node *node, char *ret, size_t bytes)

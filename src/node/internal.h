@@ -232,7 +232,8 @@ struct locker_node {
 	pthread_mutex_t lock;        /* over the rest */
 	pthread_cond_t moved;
 	enum life life;
-	bool told, stuck_said;
+	_Atomic bool told; /* to stop; read without the lock, too */
+	bool stuck_said;
 	int result; /* of the start, then of the run: 0 or -errno */
 	struct node *node;
 	char why[1024];

@@ -387,8 +387,10 @@ void state_file_close(struct state_file *f)
 	if (f->made && f->seq == 0)
 		(void)unlink(f->path);
 	f->made = false;
-	if (f->fd >= 0)
+	if (f->fd >= 0) {
+		(void)flock(f->fd, LOCK_UN); /* a child of this process may share the lock */
 		(void)close(f->fd);
+	}
 	if (f->dir_fd >= 0)
 		(void)close(f->dir_fd);
 	f->fd = f->dir_fd = -1;

@@ -275,6 +275,18 @@ static void test_embed_stop_answers_everybody_once(void **state)
 	assert_int_equal(in_line.all, WAITERS);
 }
 
+/* Danger: the node is gone before the release. Its threads hear of the stop a moment later. */
+static void test_embed_no_lock_after_the_stop(void **state)
+{
+	for (unsigned i = 0; i < 10; i++) {
+		struct locker_node *node = start_alone();
+		locker_node_stop(node);
+		assert_false(locker_node_ready(node));
+		assert_int_equal(call(node, LOCKER_LOCK, "k", "v"), LOCKER_CLOSED);
+		assert_int_equal(locker_node_free(node), LOCKER_OK);
+	}
+}
+
 /* Asked before the stop, and not looked at by then. */
 static void test_embed_stop_runs_what_was_asked(void **state)
 {
@@ -626,6 +638,7 @@ int main(void)
 		cmocka_unit_test(test_embed_full_inlet),
 		cmocka_unit_test(test_embed_who_waits_is_next),
 		cmocka_unit_test(test_embed_stop_answers_everybody_once),
+		cmocka_unit_test(test_embed_no_lock_after_the_stop),
 		cmocka_unit_test(test_embed_stop_runs_what_was_asked),
 		cmocka_unit_test(test_embed_a_stopped_node_has_no_port),
 		cmocka_unit_test(test_embed_refuses_nonsense),

@@ -576,6 +576,18 @@ static void test_state_file_both_damaged_is_refused(void **state)
 	assert_both_bad();
 }
 
+static void test_state_file_is_not_kept_locked_by_a_forked_child(void **state)
+{
+	write_times(1);
+	assert_int_equal(open_it(), STATE_LOADED);
+	int inherited = dup(file.fd); /* shares the lock, as after fork() */
+	assert_true(inherited >= 0);
+	state_file_close(&file);
+	assert_int_equal(open_it(), STATE_LOADED);
+	state_file_close(&file);
+	(void)close(inherited);
+}
+
 static void test_state_file_second_process_is_refused(void **state)
 {
 	assert_int_equal(open_it(), STATE_FRESH);
@@ -683,6 +695,7 @@ int main(void)
 		cmocka_unit_test_setup(test_state_file_writes_go_on_after_reopening, setup),
 		cmocka_unit_test_setup(test_state_file_torn_slot_leaves_the_other, setup),
 		cmocka_unit_test_setup(test_state_file_both_damaged_is_refused, setup),
+		cmocka_unit_test_setup(test_state_file_is_not_kept_locked_by_a_forked_child, setup),
 		cmocka_unit_test_setup(test_state_file_second_process_is_refused, setup),
 		cmocka_unit_test_setup(
 			test_state_file_unusable_directory_names_both_ways_out, setup),
