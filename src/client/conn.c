@@ -422,12 +422,11 @@ void conn_dial_anew(struct conn *conn)
 		retire(conn);
 }
 
-/* It has not answered in time: later requests of the other lanes do not wait for it, too. */
-static void leave_node(const struct conn *conn)
+void conn_leave_node(const struct conn *conn)
 {
 	const struct locker_client *c = conn->client;
 
-	if (conn->direct || c->n_nodes == 1)
+	if (c->n_nodes == 1)
 		return;
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *other = container_of(l, struct conn, link);
@@ -480,7 +479,8 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 
 void conn_time_out(struct conn *conn)
 {
-	leave_node(conn);
+	if (!conn->direct)
+		conn_leave_node(conn);
 	conn_fail(conn, LOCKER_CONNECT, "no answer in time");
 }
 

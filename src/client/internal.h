@@ -195,7 +195,7 @@ struct request {
 	bool stands; /* the node has taken it up, and will say more */
 	bool updates_lock; /* no extension of that lock goes out meanwhile */
 	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
-	bool is_hedge;     /* context is the request that it copies */
+	bool is_hedge;     /* a copy of another request, on LANE_HEDGE */
 	bool twice;        /* two answers are due */
 	uint8_t text[];
 };
@@ -332,6 +332,8 @@ void conn_dial_anew(struct conn *conn);
 /* The node cannot serve @r: later requests go elsewhere too, while this connection serves what it
  * has. */
 void conn_pass_over(struct conn *conn, struct request *r);
+/* Its node has not answered in time: later requests of the other lanes do not wait for it, too. */
+void conn_leave_node(const struct conn *conn);
 /* An answer is overdue: the requests go on at the next node. */
 void conn_time_out(struct conn *conn);
 /* @v is the greeting. False: the connection has failed. */

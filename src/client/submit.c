@@ -184,8 +184,10 @@ static void hedge_done(
 	if (overtaken)
 		put_slow_key_last(&overtaken->sent);
 	request_take_off(r);
-	if (overtaken)
+	if (overtaken) {
+		conn_leave_node(overtaken); /* also if it goes to one thread only */
 		conn_time_out(overtaken);
+	}
 	r->sent_at = hedge->sent_at;
 	reply_copy(&copy, reply);
 	request_finish(c, r, &copy);
@@ -206,9 +208,14 @@ void request_hedge(struct locker_client *c, struct request *r)
 	r->unsure |= r->hedge != NULL;
 }
 
-static void submit_in_background(struct locker_client *c, const struct locker_command *command)
+static void submit_in_background(
+	struct locker_client *c, const struct locker_command *command, bool is_hedge)
 {
-	struct request *r = request_submit(c, command, c->call_ns, c->answer_ns, NULL, NULL);
+	struct request like = {.command = *command,
+		.is_hedge = is_hedge,
+		.answer_ns = c->answer_ns,
+		.end_ns = later(c->now_ns, c->call_ns)};
+	struct request *r = submit(c, &like);
 
 	if (r)
 		request_to_background(c, r);
@@ -219,7 +226,7 @@ void request_release(struct locker_client *c, const struct locker_command *of, u
 	struct locker_command release = {
 		.verb = LOCKER_RELEASE, .key = of->key, .value = of->value, .token = token};
 
-	submit_in_background(c, &release);
+	submit_in_background(c, &release, false);
 }
 
 void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t ttl_ms)
@@ -227,7 +234,10 @@ void request_shorten(struct locker_client *c, const struct locker_command *of, i
 	struct locker_command shorten = {
 		.verb = VERB_SHORTEN, .key = of->key, .value = of->value, .ttl_ms = ttl_ms};
 
-	submit_in_background(c, &shorten);
+	submit_in_background(c, &shorten, false);
+	/* The copy of an extension may be under way, and make the lease long again. */
+	if (conn_is_ready(c, LANE_HEDGE))
+		submit_in_background(c, &shorten, true);
 }
 
 void request_to_background(struct locker_client *c, struct request *r)

@@ -82,6 +82,27 @@ static void test_direct_once_it_is_up(void **state)
 	assert_int_equal(world.nodes[1].n_conns, 1);
 }
 
+static void test_direct_whole_node_is_left_when_another_extends_first(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text(OF_SECOND), .ttl_ms = 900};
+	struct locker_lock *lock;
+
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	for (int i = 0; i < 3;
+		i++) { /* the LOCK, and extensions until the direct connection is up */
+		world_answer(&world, world_expect_start(&world, 0, ""), GRANT("7", "899"));
+		world_settle(&world);
+		assert_int_equal(locker_extend_async(lock, 900, heard_fn, &heard), LOCKER_OK);
+	}
+	(void)world_expect_start(&world, 1, "EXTEND");
+	world_pass(&world, 450);
+	world_answer(&world, world_expect_start(&world, 1, "EXTEND"), GRANT("7", "899"));
+	world_settle(&world);
+	assert_int_equal(world.nodes[0].n_conns, 0);
+	locker_lock_free(lock);
+}
+
 static void test_direct_not_to_another_node(void **state)
 {
 	tell_threads("xy", world.nodes[1].port);
@@ -263,6 +284,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_direct_once_it_is_up),
+		TEST(test_direct_whole_node_is_left_when_another_extends_first),
 		TEST(test_direct_not_to_another_node),
 		TEST(test_direct_not_where_it_is_refused),
 		TEST(test_direct_not_by_nonsense),

@@ -141,6 +141,16 @@ static void freed_lock_is_released_when_the_second_node_answers(void **state)
 	(void)world_expect_start(&world, 1, "RELEASE k");
 }
 
+static void least_time_is_set_again_behind_the_second_extension(void **state)
+{
+	locker_lock_hold_at_least(lock, TTL_MS);
+	struct both asked = extend_at_both_nodes();
+	answer(asked.first, granted);
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 0, "SET k");
+	assert_int_equal(world_expect_start(&world, 1, "SET k")->fd, asked.second->fd);
+}
+
 static void lease_that_was_made_long_has_time_for_a_slow_node(void **state)
 {
 	answer(extend(), GRANT("7", "60000"));
@@ -264,6 +274,7 @@ int main(void)
 		TEST(refusal_of_the_second_node_leaves_the_first_its_time),
 		TEST(refusal_of_the_first_node_does_not_speak_for_the_second),
 		TEST(freed_lock_is_released_when_the_second_node_answers),
+		TEST(least_time_is_set_again_behind_the_second_extension),
 		TEST(lease_that_was_made_long_has_time_for_a_slow_node),
 		TEST(slow_key_goes_last_at_the_next_node_and_keeps_its_order),
 		TEST(update_does_not_wait_for_a_handshake),
