@@ -522,6 +522,8 @@ void peers_finish_loop(struct shard *s)
 			frame_finish(s, pl);
 		if (pl->lost)
 			link_tell_loss(s, pl);
+		if (pl->drain_due != 0)
+			link_check_backlog(s, pl);
 	}
 }
 

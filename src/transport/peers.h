@@ -29,6 +29,7 @@ struct peer_link {
 	bool heard;     /* a frame came */
 	bool tls;
 	bool lost;          /* this node has dropped a message for the peer, and has not told it */
+	uint64_t drain_due; /* mclk; its backlog has to be down by then; 0: it has none */
 	uint64_t echo_mclk; /* last clock reading of the peer */
 	uint64_t echo_slow_ns; /* when we had it */
 	uint64_t clock_offset; /* from `fast` to link_clock() */
@@ -72,6 +73,7 @@ struct peer {
 	uint64_t epoch_moved_at; /* its epoch or ours; 0: the engine has been told since */
 	uint64_t dropped_at;     /* this shard has last said NEWS_DROPPED */
 	uint64_t lost_at;        /* ... and NEWS_LOST */
+	uint64_t slow_until;     /* mclk; until then a link with a backlog is dropped at once */
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];
 	char version[VERSION_MAX_BYTES + 1];
 	struct peer_info count; /* its counters only */
@@ -146,6 +148,8 @@ void link_append(struct shard *s, struct peer_link *pl, struct bytes msg, uint64
 struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg *m);
 /* Make the peer look for what it has missed. No frame is open. */
 void link_tell_loss(struct shard *s, struct peer_link *pl);
+/* After each loop, while drain_due is set. */
+void link_check_backlog(struct shard *s, struct peer_link *pl);
 void link_drop(struct shard *s, struct peer_link *pl, const char *reason);
 /* False: the link was dropped. */
 bool frame_open(struct shard *s, struct peer_link *pl);

@@ -555,6 +555,36 @@ static void test_peers_backlog_loses_large_messages_and_tells_the_peer(void **st
 	assert_non_null(memmem(got->data, got->len, "small", 5));
 	assert_true(raw_receive(&r, &h) && h.echo_mclk != 0);
 	assert_true(raw_receive(&r, &h) && h.echo_mclk == 0); /* the word of a loss */
+	r.end->link.in_flight_bytes = PEER_OUTPUT_MAX_BYTES;
+	queue_msg(&n, 0, RAW_ID, "small", 0);
+	node_loops(&n, 1);
+	expect_dropped(&r);
+	node_fini(&n);
+}
+
+/* Danger: for seconds every extension arrives too old. */
+static void test_peers_drop_a_link_whose_backlog_drains_slowly(void **state)
+{
+	struct node n;
+	struct raw r;
+	node_init(&n, 1, 1);
+	raw_connect(&r, &n, 0, 1);
+	for (size_t left_mib = 5; left_mib <= 6; left_mib++) {
+		r.end->link.in_flight_bytes = 9 << 20;
+		queue_large(&n, 1);
+		node_loops(&n, 1);
+		assert_false(r.end->close_wanted);
+		r.end->link.in_flight_bytes = (left_mib << 20) - 1000;
+		world_ns += 400 * MS;
+		node_loops(&n, 1);
+	}
+	expect_dropped(&r);
+	/* The burst is repeated on the next link, which is no faster. */
+	raw_connect(&r, &n, 0, 1);
+	r.end->link.in_flight_bytes = 9 << 20;
+	queue_large(&n, 1);
+	node_loops(&n, 1);
+	expect_dropped(&r);
 	node_fini(&n);
 }
 
@@ -578,11 +608,8 @@ static void test_peers_drop_a_link_that_takes_nothing(void **state)
 		assert_true(r.end->link.in_flight_bytes + r.end->link.out.len <= 9 << 20);
 	}
 	assert_true(info_of(&n, 0, RAW_ID).msgs_dropped > 0);
-	for (unsigned i = 0; i < 200000 && !r.end->close_wanted; i++) {
-		queue_msg(&n, 0, RAW_ID, "k", 0);
-		node_loops(&n, 1);
-	}
-	assert_true(r.end->link.in_flight_bytes + r.end->link.out.len <= PEER_OUTPUT_MAX_BYTES);
+	world_ns += 400 * MS;
+	node_loops(&n, 1);
 	expect_dropped(&r);
 	node_fini(&n);
 }
@@ -754,6 +781,7 @@ int main(void)
 		T(test_peers_drop_a_link_for_what_another_shard_finds),
 		T(test_peers_split_what_is_too_long_for_a_frame),
 		T(test_peers_backlog_loses_large_messages_and_tells_the_peer),
+		T(test_peers_drop_a_link_whose_backlog_drains_slowly),
 		T(test_peers_drop_a_link_that_takes_nothing),
 		T(test_shard_passes_control_mail_to_the_engine),
 		T(test_shard_says_once_that_it_is_drained),
