@@ -6,6 +6,8 @@ struct world w;
 
 void shard_step(struct shard *s, const struct event *ev)
 {
+	if (ev->type == EV_TICK && s->status.status == NODE_REPLICA)
+		return;
 	if (ev->type == EV_CANCEL) {
 		w.cancelled++;
 		w.cancel_tag = ev->cancel_tag;

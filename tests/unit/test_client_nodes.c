@@ -126,8 +126,8 @@ static void test_client_nodes_threads_add_up(void **state)
 			      0, 2, 3, 9, NULL, 1}));
 	expect_has(x, shown((struct shown){3, "master", "down", 0, 0, 0, -1, "127.0.0.1:7503", 0, 0,
 			      50, 20, NULL, 0}));
-	expect_has(x, shown((struct shown){4, "replica", "resync", 5, 63, 62, 250, "127.0.0.1:7504",
-			      0, 1, 7, 9, NULL, 0}));
+	expect_has(x, shown((struct shown){4, "replica", "resync", 5, 63, 62, 250 + 7,
+			      "127.0.0.1:7504", 0, 1, 7, 9, NULL, 0}));
 }
 
 static void test_client_nodes_shows_who_is_no_member(void **state)
