@@ -15,7 +15,7 @@ endif
 # The longest first, and at the end those that run alone.
 # With a fourth element: only these classes of the file; with a fifth: is it left out?
 foreach t : [
-    ['tls_clients', 360, true, [], not openssl.found()],
+    ['tls_clients', 360, true, ['Changes'], not openssl.found()],
     ['run', 480, true],
     ['library', 360, true],
     ['netns', 360, true, ['Changes', 'Vanished']],
@@ -27,6 +27,9 @@ foreach t : [
     ['state_files', 360, true],
     ['other_clients', 360, true],
     ['tls_library', 360, true, [], not openssl.found()],
+    ['tls_clients', 360, true, ['Crowds'], not openssl.found()],
+    ['tls_clients', 360, true, ['Ports', 'Streams', 'OtherClients', 'ClientCertificates', 'Tickets', 'Start'],
+        not openssl.found()],
     ['bad_input', 360, true],
     ['cli', 360, true],
     ['failures', 360, true],
