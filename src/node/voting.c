@@ -385,7 +385,7 @@ uint32_t voting_left_ms(const struct node *n, const struct clocks *now)
 		return 0;
 	if (n->self.status == NODE_ACTIVE) {
 		for (unsigned i = 0; i < n->cfg.threads; i++)
-			if (n->threads[i].synced_epoch != n->self.config.masters_epoch)
+			if (n->threads[i].synced_epoch != n->state.reg.committed.masters_epoch)
 				return 0;
 	} else if (!restart_forgotten_ns(r, all_masters_heard(n), now->slow, &left_ns)) {
 		return 0;

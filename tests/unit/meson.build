@@ -192,6 +192,7 @@ unit_tests = [
     ['embed_users', files('test_embed_users.c'), [liblockernode_inside_dep, threads]],
     ['embed_names', files('test_embed_names.c', 'fake_names.c'), [liblockernode_inside_dep, threads]],
     ['health', files('test_health.c'), [liblockernode_inside_dep, threads]],
+    ['good_order', files('test_good_order.c'), [liblockernode_inside_dep, threads]],
     ['histogram', files('test_histogram.c', '../../bench/histogram.c'), []],
     ['pace', files('test_pace.c', '../../bench/pace.c'), []],
     ['zipf', files('test_zipf.c', '../../bench/zipf.c'), [base_dep, libm]],
