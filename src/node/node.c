@@ -78,8 +78,9 @@ static int random_words(uint64_t *to, size_t n)
 
 /* ---- parts ---- */
 
-/* Of two lives of a node the later one has the greater incarnation, so that peers can tell an old
- * copy of a state file from one of a life that they have missed. @after: what the file tells. */
+/* Of two lives with one file the later one has the greater incarnation, so that peers can tell an
+ * old copy of a state file from one of a life that they have missed. @after: what the file tells.
+ */
 static uint64_t incarnation(uint64_t after, uint64_t random)
 {
 	uint64_t low = (random & UINT32_MAX) | 1; /* never 0, whatever the wall clock says */

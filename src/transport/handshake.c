@@ -150,6 +150,15 @@ static bool printable(const char *addr)
 	return true;
 }
 
+/* The present file names the last life that was seen here, or a later one. A start without a file
+ * takes its incarnation from the wall clock, so the last one need not be the greatest. */
+static bool has_old_file(const struct identity *self, const struct hello *h)
+{
+	uint64_t last = self->live[h->node].inc;
+	return h->after_inc != 0 && h->inc != last && h->after_inc != last &&
+	       h->after_inc <= self->live[h->node].greatest_inc;
+}
+
 int handshake_check(const struct identity *self, const struct hello *h, uint8_t expected,
 	bool proven, char *why, size_t why_bytes)
 {
@@ -196,8 +205,7 @@ int handshake_check(const struct identity *self, const struct hello *h, uint8_t 
 			"has forgotten), or give it a new id",
 			h->node);
 	/* In any role: a node becomes a master without another hello. */
-	uint64_t last = self->live[h->node].inc;
-	if (h->after_inc != 0 && last > h->after_inc && last != h->inc)
+	if (has_old_file(self, h))
 		return refuse(why, why_bytes,
 			OLD_FORMAT ": it has run again since the file was written", h->node);
 	/* Two processes of one id would be counted as one master and grant twice. Who was first
@@ -264,6 +272,8 @@ void handshake_note(struct identity *self, const struct hello *h, uint16_t link_
 	if (self->live[h->node].inc != h->inc)
 		self->live[h->node].links = 0;
 	self->live[h->node].inc = h->inc;
+	if (h->inc > self->live[h->node].greatest_inc)
+		self->live[h->node].greatest_inc = h->inc;
 	self->live[h->node].links |= UINT64_C(1) << link_index;
 	/* Not only NODE_ACTIVE: a node in quarantine begins to vote without another hello. */
 	if (is_master(self, h->node) && h->status != NODE_NONMEMBER && h->status != NODE_REPLICA)

@@ -34,7 +34,8 @@ struct identity {
 	/* By node id: who is linked now, and by which links. */
 	struct {
 		uint64_t inc;
-		uint64_t links; /* bit per index */
+		uint64_t greatest_inc; /* of all that have linked */
+		uint64_t links;        /* bit per index */
 	} live[NODE_ID_MAX + 1];
 };
 _Static_assert(THREADS_MAX <= 64, "a bit per link");

@@ -367,6 +367,30 @@ static void test_handshake_an_old_state_file_is_refused(void **state)
 	assert_int_equal(check(), 0);
 }
 
+/* Danger: a machine boots without its volume and without the time of day, and votes. Then the
+ * volume is back, its file says that nothing is held, and a lock gets a second holder. */
+static void test_handshake_tells_an_old_copy_after_a_life_by_a_slow_clock(void **state)
+{
+	(void)state;
+	static const uint64_t lives[] = {500, 100};
+	for (unsigned i = 0; i < 2; i++) {
+		hello.inc = lives[i];
+		assert_int_equal(check(), 0);
+		handshake_note(&us, &hello, 0);
+		handshake_forget(&us, 2, 0, hello.inc);
+	}
+	hello.inc = 600;
+	hello.after_inc = 500;
+	assert_int_equal(check(), -EPROTO);
+	assert_non_null(strstr(why, "is an old copy"));
+	hello.after_inc = 400;
+	assert_int_equal(check(), -EPROTO);
+	hello.after_inc = 100;
+	assert_int_equal(check(), 0);
+	hello.after_inc = 501; /* a life that was not seen here */
+	assert_int_equal(check(), 0);
+}
+
 /* Danger: a replica is promoted without another hello, and its old file decides an epoch again. */
 static void test_handshake_tells_the_old_copy_of_a_replica(void **state)
 {
@@ -461,6 +485,8 @@ int main(void)
 		cmocka_unit_test_setup(test_handshake_dialled_the_wrong_node, setup),
 		cmocka_unit_test_setup(test_handshake_first_boot_of_a_known_node, setup),
 		cmocka_unit_test_setup(test_handshake_an_old_state_file_is_refused, setup),
+		cmocka_unit_test_setup(
+			test_handshake_tells_an_old_copy_after_a_life_by_a_slow_clock, setup),
 		cmocka_unit_test_setup(test_handshake_tells_the_old_copy_of_a_replica, setup),
 		cmocka_unit_test_setup(test_handshake_two_nodes_of_one_id, setup),
 		cmocka_unit_test_setup(test_handshake_only_that_refusal_is_fatal, setup),
