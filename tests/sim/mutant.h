@@ -37,6 +37,7 @@ enum mutant {
 	MUTANT_VOTE_TWICE,       /* one master's vote counts as often as it arrives */
 	MUTANT_GRANTED_REVIVES,  /* who votes again for a lock does so after its release, too */
 	MUTANT_LOCK_MINORITY,    /* one vote is a lock */
+	MUTANT_LEAD_AT_ONCE,     /* an attempt that fails in its first step takes a lead */
 	MUTANT_LEAD_NEVER,       /* no ballot begins ahead, however often it is STALE */
 	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */
 	MUTANT_PAUSE_COMPOUNDS,  /* each round of one pause counts as a slow one */
@@ -44,6 +45,7 @@ enum mutant {
 	MUTANT_NEWCOMER_HASTY,   /* a newcomer tries while the woken waiter is on its way */
 	MUTANT_OWNER_FORGETS,    /* quick nodes make the queue owner forget a far one */
 	MUTANT_BATCH_UNSEEN,     /* watchers look only after all messages that came together */
+	MUTANT_WRITE_BACK_LATE,  /* a stranger waits with a prepared ballot */
 	MUTANT_WRITE_BACK_HASTY, /* a learned copy is no reason to wait for far masters */
 	MUTANT_ALL_RACE, /* all clients of a thread go on after a split, and all readers write back
 			  */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-enum { MASTERS = 3, TTL_MS = 30000 };
+enum { MASTERS = 3, STRANGERS = 100, TTL_MS = 30000 };
 
 static void refused_stranger_lengthens_no_lease(void **state)
 {
@@ -51,6 +51,30 @@ static void readers_write_no_accepted_value_back(void **state)
 static void strangers_write_no_accepted_value_back(void **state)
 {
 	polling_lengthens_no_written_lease(false);
+}
+
+/* Danger: each write-back waits until the next one overtakes it, and the holder waits for all. */
+static void strangers_finish_a_write_beside_a_far_master(void **state)
+{
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	uint64_t tags[STRANGERS];
+	fixture_move_apart(f, 70);
+	f->way_ms[1][2] = f->way_ms[2][1] = 5;
+	(void)fixture_lock(f, 2, "k", "first", TTL_MS);
+	fixture_run_ms(f, 200);
+	fixture_lose(f, 1, 2, MSG_PREPARE);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "first", "second")), OUT_OK);
+	fixture_let_go(f);
+	for (unsigned i = 0; i < STRANGERS; i++) {
+		tags[i] = fixture_release(f, 1 + i % 2, "k", "stranger");
+		fixture_run_ms(f, 20);
+	}
+	uint64_t extend = fixture_extend(f, 2, "k", "second", TTL_MS);
+	fixture_run_ms(f, 20);
+	assert_true(fixture_is_ok(f, extend));
+	for (unsigned i = 0; i < STRANGERS; i++)
+		assert_int_equal(fixture_await(f, tags[i]), OUT_NOTOWNER);
+	fixture_free(f);
 }
 
 /* Danger: long after the pause a release gives way to a rival until its time is over. */
@@ -121,6 +145,20 @@ static void busy_key_shuts_no_other_key_of_its_bucket(void **state)
 	fixture_free(b.f);
 }
 
+/* The node's own STALE ends each attempt in the step that began it. Danger: that step never ends.
+ */
+static void ballot_out_of_reach_starts_no_endless_leads(void **state)
+{
+	const struct msg faulty = {
+		.type = MSG_ABORT, .key = bytes_str("k"), .uid = {BALLOT_MAX - 1000, 7}};
+	for (unsigned masters = 2; masters > 0; masters--) {
+		struct fixture *f = fixture_new_masters(2, masters, fixture_one_slot);
+		fixture_msg(f, 2, 1, faulty);
+		assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "v", TTL_MS)), OUT_BUSY);
+		fixture_free(f);
+	}
+}
+
 static void leads_of_many_attempts_do_not_add_up(void **state)
 {
 	struct busy b = busy_new();
@@ -142,8 +180,10 @@ int main(void)
 		cmocka_unit_test(refused_stranger_lengthens_no_lease),
 		cmocka_unit_test(readers_write_no_accepted_value_back),
 		cmocka_unit_test(strangers_write_no_accepted_value_back),
+		cmocka_unit_test(strangers_finish_a_write_beside_a_far_master),
 		cmocka_unit_test(one_pause_counts_as_one_slow_round),
 		cmocka_unit_test(busy_key_shuts_no_other_key_of_its_bucket),
+		cmocka_unit_test(ballot_out_of_reach_starts_no_endless_leads),
 		cmocka_unit_test(leads_of_many_attempts_do_not_add_up),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

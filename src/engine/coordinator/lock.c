@@ -372,6 +372,8 @@ static bool take_lead(struct engine *e, const struct op *op, const struct failur
 	uint64_t lead_ns = 2 * (e->now.fast_ns - op->t0_ns);
 	if (op->attempts < 3 || round_count(e, op, VERDICT_STALE) < f->refused)
 		return false;
+	if (lead_ns == 0) /* its own master has refused: without a rest this step would not end */
+		return false;
 	if (!round_in_window(e, op) || e->now.fast_ns < e->lead_at_ns)
 		return false;
 	e->lead_at_ns = e->now.fast_ns + 4 * lead_ns;

@@ -451,10 +451,11 @@ static void round_lost(struct engine *e, struct op *op)
 		goal_failed(e, op, contended ? OUT_BUSY : OUT_UNKNOWN);
 }
 
-/* The holder has no time to lose. A reader or a stranger has: it may then need no write-back. */
+/* The holder has no time to lose. A reader or a stranger has: it may then need no write-back. A
+ * stranger waits in its trial, for the next stranger would overtake a ballot that waits. */
 static void wait_for_promises(struct engine *e, struct op *op)
 {
-	bool stranger = true, changed = false;
+	bool stranger = op->trial, changed = false;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
 		const struct answer *a = &op->answers[i];
 		if (op->verdicts[i] != VERDICT_PROMISE)
