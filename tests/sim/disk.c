@@ -176,12 +176,16 @@ static bool copy_is_harmless(const struct world *w, unsigned id)
 	return now->reg.promised.n == 0;
 }
 
+static void lose_ceiling(struct node *n)
+{
+	n->lost_ceiling_n = n->durable_n > n->lost_ceiling_n ? n->durable_n : n->lost_ceiling_n;
+}
+
 void disk_lose(struct world *w, unsigned id)
 {
 	struct disk *d = &w->node[id].disk;
 	d->slot[0].valid = d->slot[1].valid = false;
-	/* Its floor comes from the wall clock then, and ballots may be ahead of that. */
-	w->tokens_exempt = true;
+	lose_ceiling(&w->node[id]);
 }
 
 void disk_before_start(struct world *w, unsigned id)
@@ -199,7 +203,7 @@ void disk_before_start(struct world *w, unsigned id)
 		d->slot[0] = d->copy;
 		d->slot[1].valid = false;
 		n->saved = n->saved_copy;
-		w->tokens_exempt = true;
+		lose_ceiling(n);
 	} else if (now != NULL && (dice < 60 || now->clean != 0)) {
 		d->copy = *now; /* somebody makes a copy */
 		n->saved_copy = n->saved;
