@@ -15,6 +15,17 @@ static bool is_worse(
 	       !tls_dates_hold(tls_own_dates(next), now);
 }
 
+/* Such files count all the same: the other lists may revoke somebody. */
+static void warn_of_missing_lists(const struct tls_server *files, const struct tls_context *context)
+{
+	unsigned missing = files->crl != NULL ? tls_cas_without_crl(context) : 0;
+	if (missing != 0)
+		log_warn("%s has no list for %u of the CAs in %s, and all their clients are "
+			 "refused: "
+			 "add a list for each CA, also an empty one",
+			files->crl, missing, files->cacert);
+}
+
 static bool load(void *arg, const struct clocks *now, char *why)
 {
 	struct certificates *c = arg;
@@ -33,6 +44,7 @@ static bool load(void *arg, const struct clocks *now, char *why)
 		log_warn("%s is an RSA key of %d bits, with which a handshake takes many times as "
 			 "long as with ECDSA (P-256): when all clients come at once, they wait",
 			c->server.key, tls_rsa_bits(next));
+	warn_of_missing_lists(&c->server, next);
 	tls_context_unref(c->context);
 	c->context = next;
 	c->own = (struct tls_expiry){.path = c->server.cert, .dates = tls_own_dates(next)};

@@ -55,6 +55,11 @@ struct tls_dates tls_crl_dates(const struct tls_context *c)
 	return (struct tls_dates){0};
 }
 
+unsigned tls_cas_without_crl(const struct tls_context *c)
+{
+	return 0;
+}
+
 struct tls_dates tls_ca_dates(const struct tls_context *c)
 {
 	return (struct tls_dates){0};

@@ -1,4 +1,5 @@
 /* Keys and rules that many connections share. */
+#include <openssl/err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -128,6 +129,31 @@ static bool forbid(struct tls_context *c, const char *crl, char *why)
 		return fail(why, "no list of revoked certificates can be read from", crl);
 	/* All: a CA between the client and the root can be revoked as well. */
 	return X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL) == 1;
+}
+
+/* A new CA often has the name of the old one, so the signature decides. */
+static bool has_crl(const X509 *ca, const STACK_OF(X509_OBJECT) * all)
+{
+	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+		X509_CRL *crl = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
+		if (crl != NULL &&
+			X509_NAME_cmp(X509_CRL_get_issuer(crl), X509_get_subject_name(ca)) == 0 &&
+			X509_CRL_verify(crl, X509_get0_pubkey(ca)) == 1)
+			return true;
+	}
+	return false;
+}
+
+unsigned tls_cas_without_crl(const struct tls_context *c)
+{
+	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(c->ssl));
+	unsigned n = 0;
+	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+		const X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+		n += ca != NULL && !has_crl(ca, all);
+	}
+	ERR_clear_error();
+	return n;
 }
 
 struct tls_context *tls_server_new(const struct tls_server *files, char *why)

@@ -78,6 +78,8 @@ struct tls_dates tls_ca_dates(const struct tls_context *c);
 /* Of its lists of revoked certificates: the one that is to be replaced first. It still counts then.
  */
 struct tls_dates tls_crl_dates(const struct tls_context *c);
+/* How many of the CAs that @c believes have signed none of these lists. */
+unsigned tls_cas_without_crl(const struct tls_context *c);
 
 /* ---- a connection on its socket, which stays the caller's ---- */
 

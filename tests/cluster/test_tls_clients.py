@@ -365,6 +365,11 @@ class ClientCertificates(TlsCase):
         self.assertFalse(self.refused(cluster[1], "kit"))
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))
         self.assertTrue(self.refused(cluster[1], "gone.example.net"))
+        self.assertNotIn("has no list", cluster[1].log())
+        self.join("both.crl", self.certs("ca.crl"))
+        eventually(lambda: "has no list for 1 of the CAs" in cluster[1].log(), "the log tells of the missing list")
+        self.assertTrue(self.refused(cluster[1], "kit"))
+        self.assertFalse(self.refused(cluster[1], "ci.example.net"))
         cluster.close()
 
     def test_a_name_is_revoked_with_its_earlier_certificates_and_its_key(self):
