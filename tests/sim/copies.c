@@ -1,6 +1,6 @@
 /* The judge of replicas (protocol.md 2.9): what one shows was held, is shown no longer than it was
  * held there, and the age that it claims for its copy is true: what masters have given up before is
- * gone, and what all of them have held since then is there. */
+ * gone, and what all of them have held since then is there, with its value. */
 #include "sim.h"
 
 #include <inttypes.h>
@@ -9,6 +9,13 @@ static bool visible(const struct world *w, unsigned id, const struct lease *l)
 {
 	return l != NULL && lease_is_visible(l) &&
 	       clock_read(&w->node[id].slow, w->now) < l->end_ns;
+}
+
+static uint64_t value_of(const struct lease *l)
+{
+	return l->value_bytes < sizeof(uint32_t)
+		       ? 0
+		       : (uint64_t)l->value_bytes << 32 | get_u32(lease_value(l).p);
 }
 
 static struct showing *showing_of(struct key *key, struct ballot uid)
@@ -62,6 +69,9 @@ static void look_at_master(struct world *w, unsigned id, unsigned k)
 	if (l->end_ns != n->shown_end_ns[k])
 		n->shown_since[k] = w->now;
 	n->shown_end_ns[k] = l->end_ns;
+	if (value_of(l) != n->shown_value[k])
+		n->shown_value_since[k] = w->now;
+	n->shown_value[k] = value_of(l);
 }
 
 /* What every master that acts by this epoch shows; {0, 0}: nothing. */
@@ -132,13 +142,37 @@ static bool goes_on(const struct world *w, unsigned k, uint64_t epoch, uint64_t 
 	return true;
 }
 
+/* All masters of replica @id have shown one lock since @then. Before its last change it may have
+ * followed a master that knew nothing of that change either. */
+static bool all_show_since(const struct world *w, unsigned id, unsigned k, uint64_t then)
+{
+	const struct key *key = &w->key[k];
+	return w->node[id].moved_at < then && key->all.n != 0 &&
+	       key->all_epoch == w->node[id].config.epoch && key->all_since < then;
+}
+
+static void check_value(
+	struct world *w, unsigned id, unsigned k, const struct lease *l, uint64_t whole_at)
+{
+	if (!all_show_since(w, id, k, whole_at) || !ballot_eq(w->key[k].all, lease_uid(l)))
+		return;
+	for (unsigned o = 1; o <= w->nodes; o++) {
+		const struct node *n = &w->node[o];
+		bool counts = (n->up || n->fell_at >= whole_at) && is_master(w, o);
+		if (counts &&
+			(n->shown_value[k] == value_of(l) || n->shown_value_since[k] >= whole_at))
+			return;
+	}
+	violation(w, RUN_UNSAFE,
+		"copy: replica %u shows a value of key %u that no master has had for %" PRIu64
+		" us",
+		id, k, (w->now - whole_at) / 1000);
+}
+
 static void check_missing(struct world *w, unsigned id, unsigned k, uint64_t whole_at)
 {
 	const struct key *key = &w->key[k];
-	/* It may have followed a master that knew nothing of this configuration either. */
-	if (w->node[id].moved_at >= whole_at || key->all.n == 0 ||
-		key->all_epoch != w->node[id].config.epoch || key->all_since >= whole_at ||
-		!goes_on(w, k, key->all_epoch, whole_at))
+	if (!all_show_since(w, id, k, whole_at) || !goes_on(w, k, key->all_epoch, whole_at))
 		return;
 	violation(w, RUN_UNSAFE,
 		"copy: replica %u lacks token %" PRIu64
@@ -158,10 +192,12 @@ static void look_at_replica(struct world *w, unsigned id)
 	uint64_t whole_at = w->now > age ? w->now - age : 0;
 	for (unsigned k = 0; k < w->keys && !w->over; k++) {
 		const struct lease *l = lease_of(w, id, k);
-		if (visible(w, id, l))
-			check_shown(w, id, k, l, whole_at);
-		else
+		if (!visible(w, id, l)) {
 			check_missing(w, id, k, whole_at);
+			continue;
+		}
+		check_shown(w, id, k, l, whole_at);
+		check_value(w, id, k, l, whole_at);
 	}
 }
 

@@ -56,7 +56,7 @@ void history_end(struct world *w, const struct call *call, const struct result *
 	rec->outcome = unknown ? OUT_UNKNOWN : (uint8_t)r->outcome;
 	rec->end = w->now;
 	rec->token = r->token;
-	if (call->kind == OP_READ_QUORUM && r->outcome == OUT_OK && r->value.len == 4)
+	if (call->kind == OP_READ_QUORUM && r->outcome == OUT_OK && r->value.len >= 4)
 		rec->value = get_u32(r->value.p);
 	/* The fastest clock that a client may have. */
 	uint64_t rate = 1000000 + (uint64_t)w->swarm.drift_ppm;

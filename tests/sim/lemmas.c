@@ -51,10 +51,11 @@ static void check_dropped(
 			client, was->lock.n, k, id);
 }
 
-/* A value that a master shows is one that a client has sent: they all have four bytes. */
+/* A value that a master shows is one that a client has sent. */
 static void check_value(struct world *w, unsigned id, unsigned k, const struct lease *l)
 {
-	if (l->value_bytes != sizeof(uint32_t))
+	if (l->value_bytes < sizeof(uint32_t) ||
+		l->value_bytes != client_value_bytes(w, get_u32(lease_value(l).p)))
 		violation(w, RUN_UNSAFE,
 			"value: node %u holds token %" PRIu64 " of key %u with one of %u bytes", id,
 			l->token, k, l->value_bytes);

@@ -55,6 +55,8 @@ test('sim_shorten', sim, args: ['--level', 'engine', '--shorten', '--seed', '1',
     suite: 'sim', timeout: 300)
 test('sim_observers', sim, args: ['--level', 'engine', '--observers', '--seed', '1', '--runs', '30', '--events', '20000'],
     suite: 'sim', timeout: 300)
+test('sim_room', sim, args: ['--level', 'engine', '--sizes', '--full', '--seed', '1', '--runs', '15', '--events', '20000'],
+    suite: 'sim', timeout: 300)
 test('sim_routes', sim, args: ['--level', 'engine', '--drill', 'routes', '--seed', '1', '--runs', '15', '--events', '20000'],
     suite: 'sim', timeout: 300)
 if has_first

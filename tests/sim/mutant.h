@@ -293,12 +293,13 @@ enum mutant {
 	MUTANT_EMPTY_ADDRESSES,   /* ... brings the addresses of its proposer */
 	MUTANT_NEWS_WAIT,         /* a node tells no epoch while its disk fails */
 	/* replicas, 2.9 */
-	MUTANT_COPY_GAP_IGNORED, /* every log goes on where another ended */
-	MUTANT_COPY_OLD,         /* answers to older questions count */
-	MUTANT_COPY_END_UNTOLD,  /* an end that a master takes over from others is not logged */
-	MUTANT_COPY_LEASE_ANEW,  /* a lease begins anew where it is copied */
-	MUTANT_COPY_CUT_OFF,     /* a master that is cut off keeps its replicas */
-	MUTANT_COPY_KEEPS_TURN,  /* a slot that changes too fast is copied again at once */
+	MUTANT_COPY_GAP_IGNORED,  /* every log goes on where another ended */
+	MUTANT_COPY_OLD,          /* answers to older questions count */
+	MUTANT_COPY_END_UNTOLD,   /* an end that a master takes over from others is not logged */
+	MUTANT_COPY_WRITE_UNTOLD, /* a new value is not logged */
+	MUTANT_COPY_LEASE_ANEW,   /* a lease begins anew where it is copied */
+	MUTANT_COPY_CUT_OFF,      /* a master that is cut off keeps its replicas */
+	MUTANT_COPY_KEEPS_TURN,   /* a slot that changes too fast is copied again at once */
 	/* beside the first release, 2.5, 2.8 */
 	MUTANT_OLDER_CONFIRM, /* a CONFIRM of the first release is taken for a grant */
 	MUTANT_OLDER_VALUE,   /* a value that the first release left out of its report is empty */

@@ -33,7 +33,7 @@ static const char help[] =
 	"\n"
 	"  --seed N         of the first run (1)\n"
 	"  --runs M         how many seeds, one after another, until one fails (1)\n"
-	"  --nodes 1|3|4|5  masters (the seed chooses, never 1)\n"
+	"  --nodes 1..5     masters (the seed chooses, 3 or more)\n"
 	"  --events N       events of a run before everything is healed (100000)\n"
 	"  --level LEVEL    engine, or shard: shards and their streams as well (the seed chooses)\n"
 	"  --drill NAME     instead of a mix of faults one made for a part of the protocol:\n"
@@ -48,6 +48,8 @@ static const char help[] =
 	"  --observers      every key is observed at every node\n"
 	"  --redlock        releases are those of Redlock clients (at level engine)\n"
 	"  --shorten        holders also ask for a lease that ends earlier (at level engine)\n"
+	"  --sizes          values of many sizes, and reports of several pages (at level engine)\n"
+	"  --full           tables are full now and then (at level engine)\n"
 	"  --twice          each run again, with nothing answered at once: all has to be as "
 	"before\n"
 	"  --lie PPM        clocks go wrong by up to this, beyond what the engines are told\n"
@@ -113,7 +115,8 @@ static void parse(struct options *o, int argc, char **argv)
 		{"observers", 0, NULL, 'o'}, {"quiet", 0, NULL, 'q'}, {"trace-lines", 1, NULL, 'T'},
 		{"mutant", 1, NULL, 'm'}, {"churn", 1, NULL, 'c'}, {"list-mutants", 0, NULL, 'L'},
 		{"drill", 1, NULL, 'D'}, {"redlock", 0, NULL, 'R'}, {"shorten", 0, NULL, 'S'},
-		{"mixed", 0, NULL, 'M'}, {"twice", 0, NULL, '2'}, {"help", 0, NULL, 'H'}, {0}};
+		{"mixed", 0, NULL, 'M'}, {"twice", 0, NULL, '2'}, {"sizes", 0, NULL, 'z'},
+		{"full", 0, NULL, 'f'}, {"help", 0, NULL, 'H'}, {0}};
 	int c;
 	*o = (struct options){.seed = 1, .runs = 1, .events = 100000, .trace_lines = 30};
 	while ((c = getopt_long(argc, argv, "", names, NULL)) != -1) {
@@ -147,6 +150,10 @@ static void parse(struct options *o, int argc, char **argv)
 			o->redlock = true;
 		else if (c == 'S')
 			o->shorten = true;
+		else if (c == 'z')
+			o->sizes = true;
+		else if (c == 'f')
+			o->full = true;
 		else if (c == '2')
 			o->twice = true;
 		else if (c == 'q')
@@ -160,8 +167,8 @@ static void parse(struct options *o, int argc, char **argv)
 	}
 	if (optind != argc)
 		usage("what is that: ", argv[optind]);
-	if (o->nodes == 2 || o->nodes > 5)
-		usage("--nodes is 1, 3, 4 or 5", "");
+	if (o->nodes > 5)
+		usage("--nodes is 1 to 5", "");
 	bool churn = o->churn == CHURN_ALWAYS || drill_changes(o->drill);
 	if (churn && (o->level == LEVEL_SHARD || o->churn == CHURN_NEVER))
 		usage("configurations change at level engine only, and not with --churn no", "");

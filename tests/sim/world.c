@@ -185,7 +185,7 @@ static void engine_configs(struct world *w)
 			.max_waiters_per_key = 16,
 			/* In half of the runs keys share one; without a draw. */
 			.tomb_buckets = w->seed % 4 < 2 ? 0 : (uint32_t)(w->seed % 4 - 1)};
-		c->slots = w->node[1].cfg.slots;
+		c->slots = w->opt->sizes ? 1 + w->seed / 4 % 2 : w->node[1].cfg.slots;
 		for (unsigned k = 0; k < w->n; k++)
 			c->masters[k] = w->master[k];
 	}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Run the random simulator on all cores: 544,000 seeds in 17 ways, a night of one core.
+"""Run the random simulator on all cores: 570,000 seeds in 19 ways, a night of one core.
 
 night-engine.txt and night-shard.txt beside this file note each part that has passed. A later call goes on with the
 parts that are left. When the sources of a level change, its record begins anew. Remove both files when a judge has
@@ -10,7 +10,7 @@ import sys
 import sittings
 
 BUILD, TARGET = "build-night", "tests/sim/sim"
-ROUNDS = 16
+ROUNDS = 15
 RUNS = 2000  # of a part: some two minutes
 SOURCES = {
     "engine": sittings.ENGINE_SOURCES,
@@ -23,7 +23,7 @@ WAYS = (
     ("engine", "--drill forgetful"), ("engine", "--drill routes"), ("shard", "--drill routes"),
     ("engine", "--shorten"), ("engine", "--redlock"), ("engine", "--observers"),
     ("engine", "--mixed"), ("engine", "--mixed --drill routes"), ("engine", "--mixed --drill members"),
-    ("shard", "--nodes 1"),
+    ("shard", "--nodes 1"), ("engine", "--nodes 2"), ("engine", "--sizes --full"),
 )
 TRAININGS = [("--level", level, "--runs", "20") for level in SOURCES]
 

@@ -394,6 +394,10 @@ const struct scenario scenarios[] = {
 		.nodes = 4, .membership = true,
 		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .replicas = N(4)}, {60, A, LOCK, 1, 200},
 			{90, A, EXTEND, 2, 200}, {120, A, RELEASE, 3}, {0}}},
+	{"replica-write", "a replica follows while a value is written", .ms = 250, .nodes = 4,
+		.membership = true,
+		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .replicas = N(4)}, {60, A, LOCK, 1, 150},
+			{70, A, UPDATE, 2}, {0}}},
 	{"replica-behind",
 		"a replica follows a master that misses an extension, and has the end from the "
 		"others",
