@@ -65,7 +65,7 @@ static void fatal(void *arg, const char *reason)
 	if (n->done)
 		return;
 	log_error("stopping: %s", reason);
-	/* The file of this first boot stays, and must not say that nothing was ever promised. */
+	/* The file stays, and must not say that it knows all that was promised. */
 	struct members_register reg = n->state.reg;
 	members_abstain(&reg);
 	members_forget(n->members, clocks(n).mclk);
@@ -77,7 +77,12 @@ static void outdated(void *arg, const char *reason)
 {
 	struct node *n = arg;
 	struct clocks now = clocks(n);
-	voting_outdated(n, reason, &now);
+	if (voting_trusts_file(n, &now))
+		fatal(n, "the state file is an old copy, and this node has voted by it: a lock may "
+			 "have "
+			 "two holders. Start the node again: it then waits as after a crash");
+	else
+		voting_outdated(n, reason, &now);
 }
 
 static void learn(void *arg, const struct membership *config)

@@ -352,6 +352,8 @@ void voting_lost(struct node *n, uint8_t node, uint64_t inc, const struct clocks
 /* Leases may last for @max_lease_ms from now on, and may have been granted for that long already by
  * others; a wait that is on becomes longer. Before the shards hear of it. */
 void voting_longer_lease(struct node *n, uint32_t max_lease_ms);
+/* It votes earlier than after a loss of memory, because its file tells of a stop in good order. */
+bool voting_trusts_file(const struct node *n, const struct clocks *now);
 /* A peer knows a later life of this node than its state file. */
 void voting_outdated(struct node *n, const char *reason, const struct clocks *now);
 uint64_t voting_wait_ns(const struct node *n, const struct clocks *now);

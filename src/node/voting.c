@@ -174,6 +174,13 @@ bool voting_has_copy(const struct node *n)
 
 /* ---- a master ---- */
 
+bool voting_trusts_file(const struct node *n, const struct clocks *now)
+{
+	enum restart_kind kind = n->restart.kind;
+	bool noted = kind == RESTART_CLEAN || kind == RESTART_STOPPED || kind == RESTART_KEPT;
+	return noted && n->status_told.floor_n != 0 && now->slow < n->restart.vote_ns;
+}
+
 static void log_active(const struct node *n, uint64_t floor_n, const struct clocks *now)
 {
 	static const char *const reasons[] = {[RESTART_FIRST_BOOT] = "first boot",
@@ -181,11 +188,7 @@ static void log_active(const struct node *n, uint64_t floor_n, const struct cloc
 		[RESTART_STOPPED] = "it had stopped in good order, and what it held has ended",
 		[RESTART_KEPT] = "it had stopped in good order, and has back what it held"};
 	struct mail_progress p = progress_sum(n);
-	bool waited = now->slow >= n->restart.vote_ns;
-	if (n->restart.kind == RESTART_FIRST_BOOT ||
-		((n->restart.kind == RESTART_CLEAN || n->restart.kind == RESTART_STOPPED ||
-			 n->restart.kind == RESTART_KEPT) &&
-			floor_n != 0 && !waited)) {
+	if (n->restart.kind == RESTART_FIRST_BOOT || voting_trusts_file(n, now)) {
 		log_info("active: this node votes (%s)", reasons[n->restart.kind]);
 	} else if (floor_n == 0) {
 		log_info("active: this node votes and is in sync, %.1f s after it began to ask: "

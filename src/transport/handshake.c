@@ -150,8 +150,9 @@ static bool printable(const char *addr)
 	return true;
 }
 
-/* The present file names the last life that was seen here, or a later one. A start without a file
- * takes its incarnation from the wall clock, so the last one need not be the greatest. */
+/* A file passes if it names the last incarnation that was seen here, or one above all. A start
+ * without a file takes its incarnation from the wall clock, so the last one need not be the
+ * greatest. */
 static bool has_old_file(const struct identity *self, const struct hello *h)
 {
 	uint64_t last = self->live[h->node].inc;

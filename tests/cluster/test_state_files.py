@@ -284,6 +284,32 @@ class Lost(Case):
         self.cluster.close()
 
 
+class OldCopyOfASoleMaster(TestCase):
+    def test_it_stops_when_a_replica_tells(self) -> None:
+        """Danger: it has believed that nothing is held, is told better, and goes on granting."""
+        cluster = Cluster(1, max_lease=120000)
+        self.addCleanup(cluster.abandon)
+        master, replica = cluster[1], cluster.add_node()
+        self.assertEqual(cluster.set_nodes_at_last((1,), (replica.id,)), b"OK")
+        master.terminate()
+        copy = read(state_path(master))
+        master.start()
+        cluster.wait_active(nodes=[master])
+        cluster.wait_known(replica, master)
+        with master.client() as client:
+            self.assertIsInstance(client.cmd("LOCK", "k", "first", 120000), list)
+        master.kill()
+        write(state_path(master), copy)
+        master.spawn()
+        self.assertEqual(master.wait_exit(), 1)
+        self.assertIn("has voted by it", master.log())
+        master.start()
+        with master.client() as client:
+            self.assertIsInstance(client.cmd("LOCK", "k", "second", 1000), RespError)
+        self.assertIn("quarantine", master.log())
+        cluster.close()
+
+
 class OldCopies(Case):
     """A file that is put back after the node has run again."""
     OPTIONS = {**QUICK, "max_lease": 6000}  # it votes by itself after that, and a little
