@@ -3,7 +3,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { RATE_MAX_PPM = 900000 };
+enum {
+	RATE_MAX_PPM = 900000,
+	/* So far two clocks may be apart unnoticed: within one reading, and since the anchor. */
+	APART_NS = 250000,
+	PATIENCE_NS = 1000, /* more for each new try: under a tracer every reading is slow */
+};
 
 #define ANCHOR_NS     SECOND_NS
 #define OFFSET_MAX_MS INT64_C(1000000000000)
@@ -56,12 +61,19 @@ static uint64_t bend(int64_t rate_ppm, uint64_t ns)
 	return ns + (uint64_t)(millions * rate_ppm + rest * rate_ppm / 1000000);
 }
 
-/* And the time in suspend, by which BOOTTIME is ahead of MONOTONIC. */
+/* And the time in suspend, by which BOOTTIME is ahead of MONOTONIC. After a pause in between all
+ * are read again: a message is dated on one clock, and its sender waits for its end on another. */
 static void read_both(struct io_clock *c, uint64_t *ret_boot, uint64_t *ret_raw)
 {
-	uint64_t raw = read_clock(CLOCK_MONOTONIC_RAW);
-	uint64_t awake = read_clock(CLOCK_MONOTONIC);
-	uint64_t boot = read_clock(CLOCK_BOOTTIME);
+	uint64_t raw, awake, boot = read_clock(CLOCK_BOOTTIME);
+	for (uint64_t most_ns = APART_NS;; most_ns += PATIENCE_NS) {
+		uint64_t before = boot;
+		raw = read_clock(CLOCK_MONOTONIC_RAW);
+		awake = read_clock(CLOCK_MONOTONIC);
+		boot = read_clock(CLOCK_BOOTTIME);
+		if (boot < before + most_ns)
+			break;
+	}
 	c->asleep_ns = bend(c->rate_ppm, boot > awake ? boot - awake : 0);
 	*ret_boot = bend(c->rate_ppm, boot);
 	*ret_raw = bend(c->rate_ppm, raw);
@@ -82,9 +94,9 @@ static void show(const struct io_clock *c)
 {
 	struct io_clock_view *v = c->view;
 	uint32_t turn = atomic_load_explicit(&v->turn, memory_order_relaxed) + 1;
-	atomic_store_explicit(&v->anchor[turn % 2].slow, c->slow, memory_order_relaxed);
-	atomic_store_explicit(&v->anchor[turn % 2].boot, c->boot_anchor, memory_order_relaxed);
-	atomic_store_explicit(&v->anchor[turn % 2].raw, c->raw_anchor, memory_order_relaxed);
+	atomic_store_explicit(&v->anchor[turn % 2].slow, c->slow, memory_order_release);
+	atomic_store_explicit(&v->anchor[turn % 2].boot, c->boot_anchor, memory_order_release);
+	atomic_store_explicit(&v->anchor[turn % 2].raw, c->raw_anchor, memory_order_release);
 	atomic_store_explicit(&v->turn, turn, memory_order_release);
 }
 
@@ -97,8 +109,8 @@ void io_clock_show(struct io_clock *c, struct io_clock_view *view)
 
 /* Two clocks cannot be read at one instant, and min and max always take that jitter to their own
  * side. Measured from an anchor it counts once per anchor; added up per loop it would amount to
- * thousands of ppm, more than the drift bound allows (protocol.md 2.1). Without any anchor a
- * suspend long ago would hide all differences since. */
+ * thousands of ppm, more than the drift bound allows (protocol.md 2.1). A new anchor is set as soon
+ * as the clocks are apart. Else slow would catch up with the one that has fallen behind. */
 void clock_advance(struct io_clock *c, uint64_t boot, uint64_t raw, struct clocks *ret)
 {
 	uint64_t by_boot = boot > c->boot_anchor ? boot - c->boot_anchor : 0;
@@ -110,7 +122,7 @@ void clock_advance(struct io_clock *c, uint64_t boot, uint64_t raw, struct clock
 	/* A pause between two readings looks like a suspend, once. */
 	ret->fast = c->last_fast = c->fast + most > c->last_fast ? c->fast + most : c->last_fast;
 	ret->mclk = boot;
-	if (most >= ANCHOR_NS) {
+	if (most >= ANCHOR_NS || most - least >= APART_NS) {
 		c->slow = ret->slow;
 		c->fast = ret->fast;
 		c->boot_anchor = boot;
@@ -121,8 +133,8 @@ void clock_advance(struct io_clock *c, uint64_t boot, uint64_t raw, struct clock
 	}
 }
 
-/* An anchor is written again after two ANCHOR_NS at the earliest: who was held up for so long while
- * he read it sees that, and reads the next one. */
+/* An anchor is written again only after the turn has changed. A reader that sees such a change
+ * reads the next one. */
 uint64_t io_clock_slow_ns(struct io_clock_view *v)
 {
 	for (;;) {
