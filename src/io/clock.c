@@ -3,12 +3,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum {
-	RATE_MAX_PPM = 900000,
-	/* So far two clocks may be apart unnoticed: within one reading, and since the anchor. */
-	APART_NS = 250000,
-	PATIENCE_NS = 1000, /* more for each new try: under a tracer every reading is slow */
-};
+#include "clock/instant.h"
+
+enum { RATE_MAX_PPM = 900000 };
 
 #define ANCHOR_NS     SECOND_NS
 #define OFFSET_MAX_MS INT64_C(1000000000000)
@@ -18,9 +15,7 @@ static _Atomic int64_t wall_offset_us;
 
 static uint64_t read_clock(clockid_t id)
 {
-	struct timespec ts;
-	(void)clock_gettime(id, &ts);
-	return (uint64_t)ts.tv_sec * SECOND_NS + (uint64_t)ts.tv_nsec;
+	return (uint64_t)instant_read_ns(id);
 }
 
 uint64_t clock_monotonic_ns(void)
@@ -61,22 +56,14 @@ static uint64_t bend(int64_t rate_ppm, uint64_t ns)
 	return ns + (uint64_t)(millions * rate_ppm + rest * rate_ppm / 1000000);
 }
 
-/* And the time in suspend, by which BOOTTIME is ahead of MONOTONIC. After a pause in between all
- * are read again: a message is dated on one clock, and its sender waits for its end on another. */
+/* And the time in suspend. They have to be of one moment: a message is dated on one clock, and its
+ * sender waits for its end on another. */
 static void read_both(struct io_clock *c, uint64_t *ret_boot, uint64_t *ret_raw)
 {
-	uint64_t raw, awake, boot = read_clock(CLOCK_BOOTTIME);
-	for (uint64_t most_ns = APART_NS;; most_ns += PATIENCE_NS) {
-		uint64_t before = boot;
-		raw = read_clock(CLOCK_MONOTONIC_RAW);
-		awake = read_clock(CLOCK_MONOTONIC);
-		boot = read_clock(CLOCK_BOOTTIME);
-		if (boot < before + most_ns)
-			break;
-	}
-	c->asleep_ns = bend(c->rate_ppm, boot > awake ? boot - awake : 0);
-	*ret_boot = bend(c->rate_ppm, boot);
-	*ret_raw = bend(c->rate_ppm, raw);
+	struct instant_clocks now = instant_read_all();
+	c->asleep_ns = bend(c->rate_ppm, now.asleep_ns > 0 ? (uint64_t)now.asleep_ns : 0);
+	*ret_boot = bend(c->rate_ppm, (uint64_t)now.boot_ns);
+	*ret_raw = bend(c->rate_ppm, (uint64_t)now.raw_ns);
 }
 
 void io_clock_init(struct io_clock *c)
@@ -122,7 +109,7 @@ void clock_advance(struct io_clock *c, uint64_t boot, uint64_t raw, struct clock
 	/* A pause between two readings looks like a suspend, once. */
 	ret->fast = c->last_fast = c->fast + most > c->last_fast ? c->fast + most : c->last_fast;
 	ret->mclk = boot;
-	if (most >= ANCHOR_NS || most - least >= APART_NS) {
+	if (most >= ANCHOR_NS || most - least >= INSTANT_APART_NS) {
 		c->slow = ret->slow;
 		c->fast = ret->fast;
 		c->boot_anchor = boot;

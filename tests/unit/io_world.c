@@ -8,6 +8,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "clock/instant.h"
+
 enum io_kind world_io = IO_URING;
 
 /* ---- the server under test, on a thread of its own ---- */
@@ -40,12 +42,14 @@ static void collect(void *self)
 	struct server *s = self;
 	if (atomic_load(&s->stop))
 		io_stop(atomic_load(&s->io));
+	s->collected_mclk = (uint64_t)instant_read_ns(CLOCK_BOOTTIME);
 }
 
+/* Danger: the time is older than a request, and its lease ends too early. */
 static void begin(void *self, const struct clocks *now)
 {
 	struct server *s = self;
-	if (now->slow > now->fast)
+	if (now->slow > now->fast || now->mclk < s->collected_mclk)
 		atomic_fetch_add(&s->faults, 1);
 }
 

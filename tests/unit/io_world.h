@@ -65,6 +65,7 @@ struct server {
 	_Atomic size_t longest_data;
 	_Atomic(struct io *) io;
 	struct list visitors, resting;
+	uint64_t collected_mclk;
 	int err;
 	char why[256];
 };

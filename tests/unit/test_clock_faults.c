@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
+#include "clock/instant.h"
 #include "io/internal.h"
 
 #define MS_NS    INT64_C(1000000)
@@ -67,10 +68,22 @@ static void pause_does_not_split_a_reading(void **state)
 	}
 }
 
+/* Danger: a holder believes for too long. */
+static void pause_under_a_slew_dates_no_request_ahead(void **state)
+{
+	for (unsigned call = 1; call <= CALLS_MAX; call++) {
+		machine = (struct machine){.slew = 1, .pause_at = call, .pause_ns = 600 * MS_NS};
+		struct instant sent = instant_now();
+		assert_true(sent.raw_ns <= machine.raw_ns);
+	}
+}
+
 static void reading_ends_where_each_call_is_slow(void **state)
 {
 	struct io_clock c = boot(MS_NS);
-	assert_true(read_now(&c).slow > 0);
+	machine.calls = 0;
+	(void)read_now(&c);
+	assert_in_range(machine.calls, 1, 40);
 }
 
 /* Danger: slow catches up with what it has lost, and a lease ends before its holder's belief. */
@@ -129,6 +142,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(pause_does_not_split_a_reading),
+		cmocka_unit_test(pause_under_a_slew_dates_no_request_ahead),
 		cmocka_unit_test(reading_ends_where_each_call_is_slow),
 		cmocka_unit_test(slew_that_turns_round_shortens_no_lease),
 		cmocka_unit_test(slow_and_fast_bound_both_clocks_between_any_two_readings),
