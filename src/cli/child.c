@@ -39,8 +39,10 @@ static _Noreturn void guard(pid_t group, int fd)
 		int64_t left_ns;
 
 		do {
-			left_ns = term.run_ns - elapsed_ns(term.since);
-			alarm_set(alarm_fd, left_ns);
+			struct instant now = instant_now();
+
+			left_ns = term.run_ns - instant_between_ns(term.since, now);
+			alarm_set(alarm_fd, now, left_ns);
 			p[0].revents = 0;
 		} while (left_ns > 0 && (poll(p, 2, -1) < 0 || p[0].revents == 0));
 		if (left_ns <= 0)
@@ -95,6 +97,9 @@ static _Noreturn void run_command(char *const *argv, char *const *envp, const si
 		_exit(EXIT_CANNOT_RUN);
 	/* Not before the guard is there. */
 	if (read(go_fd, &go, 1) != 1)
+		_exit(EXIT_CANNOT_RUN);
+	/* The guard closes its copy of the pipe when it has a group and a name of its own. */
+	if (read(go_fd, &go, 1) != 0)
 		_exit(EXIT_CANNOT_RUN);
 	(void)sigprocmask(SIG_SETMASK, mask, NULL);
 	execvpe(argv[0], argv, envp);

@@ -9,5 +9,6 @@
 
 /* A timer to poll for; it goes on counting while the machine is suspended. -errno. */
 int alarm_open(void);
-/* Readable after @after_ns, or up to a fifth earlier: look at elapsed_ns() and set it again. */
-void alarm_set(int fd, int64_t after_ns);
+/* Readable @after_ns after @since, or up to a fifth earlier: look at elapsed_ns() and set it again.
+ * Read @since before @after_ns is worked out, so that no pause puts the alarm off. */
+void alarm_set(int fd, struct instant since, int64_t after_ns);

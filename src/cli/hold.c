@@ -288,12 +288,12 @@ static int finish(struct hold *h)
 	return h->lost ? STATUS_LOST : status;
 }
 
-static void wait_for_news(struct hold *h, int64_t at_most_ns)
+static void wait_for_news(struct hold *h, struct instant since, int64_t at_most_ns)
 {
 	struct pollfd p[] = {{.fd = h->signal_fd, .events = POLLIN},
 		{.fd = h->holder.news_fd, .events = POLLIN}, {.fd = h->alarm_fd, .events = POLLIN}};
 
-	alarm_set(h->alarm_fd, at_most_ns);
+	alarm_set(h->alarm_fd, since, at_most_ns);
 	(void)poll(p, sizeof p / sizeof *p, -1);
 }
 
@@ -322,6 +322,7 @@ static int64_t serve_child(struct hold *h)
 static int serve(struct hold *h)
 {
 	for (;;) {
+		struct instant since = instant_now();
 		int64_t at_most_ns = holder_look(&h->holder);
 
 		if (h->phase == PHASE_SEEKS) {
@@ -337,7 +338,7 @@ static int serve(struct hold *h)
 				return finish(h);
 			at_most_ns = child_ns < at_most_ns ? child_ns : at_most_ns;
 		}
-		wait_for_news(h, at_most_ns);
+		wait_for_news(h, since, at_most_ns);
 		take_signals(h);
 	}
 }
