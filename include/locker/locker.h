@@ -90,9 +90,9 @@ enum locker_outcome {
 	LOCKER_NOTFOUND = 3, /* not held; nothing changed */
 	LOCKER_NOQUORUM = 4, /* too few masters. LOCK: not yours, and the key may stay blocked for
 			      * up to its ttl. Else nothing happened */
-	LOCKER_UNKNOWN = 5,  /* EXTEND, RELEASE, UPDATE: may or may not have taken effect. What was
-			      * promised before still stands; it may be repeated. LOCK with
-			      * IDEMPOTENT: as LOCKER_TIMEOUT */
+	LOCKER_UNKNOWN = 5,  /* EXTEND, RELEASE, UPDATE: may or may not have taken effect. It may be
+			      * repeated. After RELEASE the lock is not yours; else what was promised
+			      * before still stands. LOCK with IDEMPOTENT: as LOCKER_TIMEOUT */
 	LOCKER_BUSY = 6,     /* rivals held one another up; nothing changed */
 	LOCKER_NOTREADY = 7, /* no node has a copy to answer from yet */
 	LOCKER_LIMIT = 8,    /* a limit was exceeded; nothing changed */

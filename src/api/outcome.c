@@ -11,7 +11,8 @@ static const struct {
 	{LOCKER_NOTFOUND, "NOTFOUND", "the key is not held"},
 	{LOCKER_NOQUORUM, "NOQUORUM", "too few masters are reachable or answer; try again later"},
 	{LOCKER_UNKNOWN, "UNKNOWN",
-		"it may or may not have taken effect; what was promised before still stands"},
+		"it may or may not have taken effect; what was promised before still stands, "
+		"except after a release"},
 	{LOCKER_BUSY, "BUSY", "rival requests held one another up; try again after a short pause"},
 	{LOCKER_NOTREADY, "NOTREADY", "no node has a copy of the locks to answer from yet"},
 	{LOCKER_LIMIT, "LIMIT", "a limit was exceeded"},
