@@ -339,11 +339,13 @@ static enum run run_handler(struct request *rq)
 }
 
 /* A reply written at once takes its place behind those that are missing. */
-static void queue_reply(struct request *rq)
+static void queue_reply(struct request *rq, bool big)
 {
 	struct client_conn *conn = rq->conn;
 	uint32_t slot;
-	if (rq->out->len == 0 || !pending_push(conn, &slot)) {
+	bool whole = big ? resp_reply_is_whole(bytes_of(rq->out->data, rq->out->len))
+			 : rq->out->len != 0;
+	if (!whole || !pending_push(conn, &slot)) {
 		client_out_of_memory(rq->s, conn);
 		return;
 	}
@@ -371,7 +373,7 @@ enum run command_run(struct request *rq)
 	if ((ret != RUN_DONE && ret != RUN_CLOSE) || conn->closing)
 		return ret;
 	if (!direct)
-		queue_reply(rq);
+		queue_reply(rq, big);
 	return login_is_deaf_stranger(conn) ? RUN_CLOSE : ret;
 }
 

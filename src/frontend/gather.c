@@ -331,6 +331,7 @@ static void reply_summary(const struct shard *s, const struct gather *g, bool re
 	resp_int(b, s->cfg.engine.self);
 }
 
+/* Without memory for all of it @b is empty. */
 static void write_reply(struct shard *s, const struct gather *g, bool resp3, struct buf *b)
 {
 	struct buf *text = &s->clients->answer;
@@ -379,6 +380,8 @@ static void write_reply(struct shard *s, const struct gather *g, bool resp3, str
 	default:
 		CHECK(!"a question");
 	}
+	if (!resp_reply_is_whole(bytes_of(b->data, b->len)))
+		b->len = 0;
 }
 
 static void answer_guest(const struct guest *guest, struct bytes reply)

@@ -85,5 +85,8 @@ struct resp_value {
  * more than @max nodes. */
 enum resp_status resp_reply_parse(const uint8_t *p, size_t len, struct resp_value *nodes,
 	size_t max, size_t *ret_nodes, size_t *ret_used);
+/* Is @reply exactly one value? The writers leave out what finds no memory, and a client would take
+ * its next answers for the rest. */
+bool resp_reply_is_whole(struct bytes reply);
 /* The value of @name in the map at @map, or NULL: no map, or no such name. */
 const struct resp_value *resp_map_get(const struct resp_value *map, const char *name);

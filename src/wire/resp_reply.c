@@ -233,6 +233,19 @@ enum resp_status resp_reply_parse(const uint8_t *p, size_t len, struct resp_valu
 	return RESP_OK;
 }
 
+bool resp_reply_is_whole(struct bytes reply)
+{
+	struct reader r = {.p = reply.p, .len = reply.len};
+	for (size_t left = 1; left > 0; left--) {
+		struct resp_value v;
+		size_t children;
+		if (read_node(&r, reply.len, &v, &children) != RESP_OK)
+			return false;
+		left += children;
+	}
+	return r.pos == r.len;
+}
+
 const struct resp_value *resp_map_get(const struct resp_value *map, const char *name)
 {
 	struct bytes wanted = bytes_str(name);

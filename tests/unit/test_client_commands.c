@@ -473,6 +473,22 @@ static void test_client_commands_a_multi_held_back_does_not_end(void **state)
 	expect_start(x, "-EXECABORT");
 }
 
+/* Memory runs out within a reply. Danger: all later answers shift, and the client takes the OK of a
+ * free key for that of a held one. */
+static void test_client_commands_half_a_reply_ends_the_connection(void **state)
+{
+	(void)state;
+	static const char *const requests[] = {"COMMAND DOCS", "SUMMARY"};
+	w.sh[0].clients->running.max = 2048;
+	w.sh[0].clients->scratch.max = 48;
+	for (unsigned i = 0; i < 2; i++) {
+		struct wire *x = dial(0);
+		say(x, requests[i]);
+		turns(4);
+		assert_true(x->close_wanted);
+	}
+}
+
 static void test_client_commands_docs(void **state)
 {
 	(void)state;
@@ -640,6 +656,7 @@ int main(void)
 		TEST(test_client_commands_connection_commands),
 		TEST(test_client_commands_what_follows_multi_is_not_done),
 		TEST(test_client_commands_a_forgotten_multi_ends),
+		TEST(test_client_commands_half_a_reply_ends_the_connection),
 		TEST(test_client_commands_docs),
 		TEST(test_client_commands_every_command_is_found),
 		TEST(test_client_commands_glob_matches_as_redis),
