@@ -181,9 +181,10 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 	f->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (f->dir_fd < 0)
 		goto failed;
-	/* Were the directory lost in a power failure, --new-cluster would pass for a first boot. */
+	/* Were the directory lost in a power failure, --new-cluster would pass for a first boot.
+	 * The parent of one that was there may be closed to this user. */
 	what = "make the directory durable";
-	if (made && sync_parent(f->dir_fd) != 0) {
+	if (sync_parent(f->dir_fd) != 0 && made) {
 		error = errno;
 		(void)rmdir(dir); /* or the next start would not try again */
 		errno = error;
@@ -358,9 +359,11 @@ int state_file_write(struct state_file *f, const struct state *s)
 		return n < 0 ? -errno : -ENOSPC;
 	if (fsync(f->fd) != 0)
 		return -errno;
-	/* A new file is there after a crash only when its directory says so. */
-	if (f->seq == 0 && fsync(f->dir_fd) != 0)
+	/* A new file is there after a crash only when its directory says so. The start that made it
+	 * may have been killed before that. */
+	if (!f->listed && fsync(f->dir_fd) != 0)
 		return -errno;
+	f->listed = true;
 	f->seq++;
 	f->next_slot = 1 - f->next_slot;
 	return 0;

@@ -34,6 +34,7 @@ struct state_file {
 	unsigned next_slot; /* where the next write goes: never onto the newest valid one */
 	bool emptied;       /* it had no bytes when it was opened */
 	bool made;          /* it was not there */
+	bool listed;        /* its directory has been synced since it was opened */
 	char path[600];
 };
 

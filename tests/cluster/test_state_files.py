@@ -284,6 +284,18 @@ class Lost(Case):
         self.cluster.close()
 
 
+class ClosedStandardFiles(TestCase):
+    def test_the_log_does_not_go_into_the_state_file(self) -> None:
+        cluster = Cluster(1, start=False)
+        self.addCleanup(cluster.abandon)
+        node = cluster[1]
+        node.spawn(preexec=lambda: os.closerange(0, 3))
+        eventually(lambda: os.path.exists(state_path(node)) and os.path.getsize(state_path(node)) > SLOT, "a state")
+        self.assertEqual(node.terminate(), 0)
+        self.assertFalse(b"node 1:" in read(state_path(node)))
+        cluster.close()
+
+
 class OldCopyOfASoleMaster(TestCase):
     def test_it_stops_when_a_replica_tells(self) -> None:
         """Danger: it has believed that nothing is held, is told better, and goes on granting."""

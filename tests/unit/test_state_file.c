@@ -35,6 +35,16 @@ static char why[1024];
 static struct state_file file;
 static struct state found;
 
+static unsigned directories_synced;
+
+/* In place of the C library's. */
+int fsync(int fd)
+{
+	struct stat st;
+	directories_synced += fstat(fd, &st) == 0 && S_ISDIR(st.st_mode);
+	return fdatasync(fd);
+}
+
 static int setup(void **state)
 {
 	(void)snprintf(dir, sizeof dir, "%s/state", root);
@@ -100,6 +110,17 @@ static void assert_same(const struct state *a, const struct state *b)
 	assert_int_equal(a->clean, b->clean);
 	assert_int_equal(a->starts_noted, b->starts_noted);
 	assert_int_equal(a->left_ms, b->left_ms);
+}
+
+/* Danger: the first start was killed before it did, and a power failure takes the file away. */
+static void test_state_file_each_start_syncs_its_directories(void **state)
+{
+	write_times(1);
+	directories_synced = 0;
+	assert_int_equal(open_it(), STATE_LOADED);
+	assert_int_equal(state_file_write_both(&file, &sample), 0);
+	state_file_close(&file);
+	assert_int_equal(directories_synced, 2);
 }
 
 static void test_state_file_round_trip(void **state)
@@ -675,6 +696,7 @@ static void test_state_file_undone_is_emptied_still(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(test_state_file_each_start_syncs_its_directories, setup),
 		cmocka_unit_test_setup(test_state_file_round_trip, setup),
 		cmocka_unit_test_setup(test_state_file_extremes_round_trip, setup),
 		cmocka_unit_test_setup(test_state_file_votes_round_trip, setup),
