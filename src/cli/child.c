@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 enum { EXIT_CANNOT_RUN = 126, EXIT_NOT_FOUND = 127, EXIT_SIGNALLED = 128 };
+enum { FILES_MAX = 65536 }; /* that the guard closes one by one, without close_range() */
 
 /* ---- the guard ---- */
 
@@ -21,34 +22,36 @@ static void take_another_name(void)
 		program_invocation_name[i] = i < sizeof name ? name[i] : '\0';
 }
 
-static _Noreturn void guard(pid_t group, int fd)
+/* Until the last term is over, or the parent is gone. After a pause later terms may be waiting. */
+static void wait_out(struct child_term term, int fd, int alarm_fd)
 {
-	struct child_term term;
+	for (;;) {
+		struct pollfd p[] = {
+			{.fd = fd, .events = POLLIN}, {.fd = alarm_fd, .events = POLLIN}};
+		struct instant now = instant_now();
+		int64_t left_ns = term.run_ns - instant_between_ns(term.since, now);
 
+		alarm_set(alarm_fd, now, left_ns);
+		bool news = poll(p, 2, -1) > 0 && p[0].revents != 0;
+		if (news ? read(fd, &term, sizeof term) != (ssize_t)sizeof term : left_ns <= 0)
+			return;
+	}
+}
+
+/* It never ends by itself without killing the group. */
+static _Noreturn void guard(const struct child *c, int fd, int alarm_fd)
+{
 	(void)setpgid(0, 0);
 	take_another_name();
-	/* Nothing else stays open: a pipe that our parent has left is at its end. */
-	if (dup2(fd, 0) < 0 || close_range(1, ~0U, 0) < 0)
-		_exit(1);
-	int alarm_fd = alarm_open();
-	if (alarm_fd < 0)
-		_exit(1);
-	while (read(0, &term, sizeof term) == (ssize_t)sizeof term) {
-		struct pollfd p[] = {
-			{.fd = 0, .events = POLLIN}, {.fd = alarm_fd, .events = POLLIN}};
-		int64_t left_ns;
-
-		do {
-			struct instant now = instant_now();
-
-			left_ns = term.run_ns - instant_between_ns(term.since, now);
-			alarm_set(alarm_fd, now, left_ns);
-			p[0].revents = 0;
-		} while (left_ns > 0 && (poll(p, 2, -1) < 0 || p[0].revents == 0));
-		if (left_ns <= 0)
-			break;
+	if (dup2(fd, 0) == 0 && dup2(alarm_fd, 1) == 1) {
+		/* Nothing else stays open: a pipe that our parent has left is at its end. */
+		if (close_range(2, ~0U, 0) < 0) {
+			for (int other = 2; other < FILES_MAX; other++)
+				close(other);
+		}
+		wait_out(c->term, 0, 1);
 	}
-	(void)kill(-group, SIGKILL);
+	(void)kill(-c->pid, SIGKILL);
 	_exit(0);
 }
 
@@ -69,16 +72,20 @@ static int start_guard(struct child *c)
 
 	if (pipe2(fds, O_CLOEXEC) < 0)
 		return -errno;
-	pid_t pid = fcntl(fds[1], F_SETFL, O_NONBLOCK) < 0 ? -1 : fork();
+	int alarm_fd = alarm_open();
+	pid_t pid = alarm_fd < 0 || fcntl(fds[1], F_SETFL, O_NONBLOCK) < 0 ? -1 : fork();
 	if (pid == 0)
-		guard(c->pid, fds[0]);
+		guard(c, fds[0], alarm_fd);
 	if (pid < 0)
 		err = errno;
+	if (alarm_fd >= 0)
+		close(alarm_fd);
 	close(fds[0]);
 	if (err) {
 		close(fds[1]);
 		return -err;
 	}
+	(void)setpgid(pid, pid);
 	c->guard = pid;
 	c->guard_fd = fds[1];
 	return 0;
@@ -145,7 +152,8 @@ int child_start(struct child *c, char *const *argv, char *const *envp, const sig
 	int go[2] = {-1, -1}, failure[2] = {-1, -1};
 	int r = 0;
 
-	*c = (struct child){.terminal_fd = open("/dev/tty", O_RDWR | O_CLOEXEC)};
+	*c = (struct child){
+		.term = {since, run_ns}, .terminal_fd = open("/dev/tty", O_RDWR | O_CLOEXEC)};
 	/* Orphans of the group become ours: its end is known when all of them are waited for. */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	if (pipe2(go, O_CLOEXEC) < 0 || pipe2(failure, O_CLOEXEC | O_NONBLOCK) < 0)
@@ -160,7 +168,6 @@ int child_start(struct child *c, char *const *argv, char *const *envp, const sig
 		return r;
 	}
 	c->failure_fd = failure[0];
-	child_run_until(c, since, run_ns);
 	(void)!write(go[1], "", 1);
 	close_pipe(go);
 	close(failure[1]);
@@ -195,7 +202,9 @@ int child_reap(struct child *c)
 
 	/* All there are: what has left the group and lost its parent has become ours, too. */
 	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
-		if (pid == c->guard && !WIFSTOPPED(status)) {
+		if (pid == c->guard && WIFSTOPPED(status)) {
+			(void)kill(pid, SIGCONT);
+		} else if (pid == c->guard) {
 			close(c->guard_fd);
 			c->guard = 0;
 		} else if (pid == c->pid && WIFSTOPPED(status)) {
@@ -205,9 +214,12 @@ int child_reap(struct child *c)
 			c->ended = true;
 		}
 	}
-	if (c->guard == 0 && start_guard(c) == 0)
-		child_run_until(c, c->term.since, c->term.run_ns);
 	c->gone = is_gone(c);
+	if (c->guard == 0 && !c->gone && !c->killed) {
+		c->guard_errno = -start_guard(c);
+		if (c->guard_errno != 0)
+			child_signal(c, SIGKILL);
+	}
 	return stopped_by;
 }
 

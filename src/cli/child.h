@@ -24,6 +24,7 @@ struct child {
 	pid_t guard; /* 0: it has died */
 	struct child_term term;
 	int guard_fd;    /* tells the guard until when */
+	int guard_errno; /* why no new guard could be started; the group is killed then */
 	int failure_fd;  /* errno, when the command could not be run */
 	int terminal_fd; /* -1: there is none */
 	bool ended;      /* the command itself: status is known */

@@ -285,6 +285,11 @@ static int finish(struct hold *h)
 		plain_string(stderr, bytes_str(h->wish->argv[0]));
 		fprintf(stderr, ": %s\n", err == ENOENT ? "command not found" : strerror(err));
 	}
+	if (h->child.guard_errno != 0) {
+		say(h, "cannot start a new guard; the command is killed",
+			strerror(h->child.guard_errno));
+		h->lost = true;
+	}
 	return h->lost ? STATUS_LOST : status;
 }
 

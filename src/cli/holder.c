@@ -81,9 +81,16 @@ static void pause_for(struct holder *h, int64_t ms)
 static void acquire(struct holder *h)
 {
 	h->pauses = false;
+	enum locker_outcome outcome = locker_acquire_async(h->lock, wait_left_ms(h), on_reply, h);
+	if (outcome == LOCKER_OK)
+		return;
 	/* It has just ended, or there is no memory now. */
-	if (locker_acquire_async(h->lock, wait_left_ms(h), on_reply, h) != LOCKER_OK)
+	if (wait_left_ms(h) > 0 || ++h->rivals <= RIVALS_MAX) {
 		pause_for(h, PAUSE_MS);
+		return;
+	}
+	(void)snprintf(h->why, sizeof h->why, "%s", locker_outcome_sentence(outcome));
+	h->state = HOLDER_REFUSED;
 }
 
 /* What is asked for is too much for every node, or makes no sense to any. */
@@ -176,7 +183,7 @@ int64_t holder_look(struct holder *h)
 	if (left_ns > 0)
 		return left_ns;
 	acquire(h);
-	return INT64_MAX;
+	return h->pauses ? h->pause_ns : INT64_MAX;
 }
 
 /* ---- beginning and end ---- */

@@ -43,9 +43,9 @@ struct holder {
 	enum holder_state state;
 	struct lease lease; /* HOLDER_HOLDS: as it was at the last look */
 	char value[LOCKER_VALUE_MAX_BYTES + 1];
-	char why[384]; /* the last thing that went wrong; "": nothing did */
-	unsigned rivals;
-	bool pauses; /* before it asks again */
+	char why[384];   /* the last thing that went wrong; "": nothing did */
+	unsigned rivals; /* tries that have met one, or could not be sent */
+	bool pauses;     /* before it asks again */
 	struct instant pause_begun;
 	int64_t pause_ns;
 

@@ -14,7 +14,7 @@ import subprocess
 import sys
 
 CALLS = {"io_uring_setup": 425, "io_uring_enter": 426, "io_uring_register": 427,
-         "epoll_pwait2": 441}
+         "epoll_pwait2": 441, "getrandom": 318}
 X86_64 = 0xC000003E
 LOAD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06  # struct sock_filter.code
 ALLOW, REFUSE = 0x7FFF0000, 0x00050000

@@ -16,7 +16,9 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest
 
+import refuse
 from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, RespError, TestCase, background, eventually,
                      free_address, main, put_away)
 from patience import Late
@@ -449,6 +451,12 @@ class Signals(Runs, ClusterCase):
         process.kill()
         process.wait()
         eventually(lambda: not exists(worker), "the command is gone")
+
+    @unittest.skipUnless(refuse.can_refuse(), "no seccomp filters here")
+    def test_it_gives_up_if_it_cannot_ask(self) -> None:
+        """Danger: it hangs without a word."""
+        process = self.spawn("run", self.key, "--", "true", preexec_fn=lambda: refuse.refuse(getrandom="ENOSYS"))
+        self.assertRun(self.end(process, timeout=30), NOT_ACQUIRED)
 
     def guard_of(self, process, diary):
         """Its process id, when there is one that lives."""
