@@ -331,7 +331,7 @@ static void reply_summary(const struct shard *s, const struct gather *g, bool re
 	resp_int(b, s->cfg.engine.self);
 }
 
-/* Without memory for all of it @b is empty. */
+/* Where memory runs out, a text may lack lines, or @b is empty. */
 static void write_reply(struct shard *s, const struct gather *g, bool resp3, struct buf *b)
 {
 	struct buf *text = &s->clients->answer;

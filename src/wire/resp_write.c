@@ -1,6 +1,7 @@
 #include "wire/resp.h"
 
 #include <errno.h>
+#include <locale.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -120,6 +121,18 @@ void resp_null(struct buf *b, bool resp3)
 	write_fixed(b, resp3 ? "_\r\n" : "$-1\r\n");
 }
 
+/* The program around an embedded node may have set a locale with a decimal comma. */
+static int print_with_point(char *ret, size_t bytes, double v)
+{
+	locale_t c_locale = newlocale(LC_NUMERIC_MASK, "C", (locale_t)0);
+	locale_t before = uselocale(c_locale);
+	int len = snprintf(ret, bytes, "%.3f", v);
+	(void)uselocale(before);
+	if (c_locale != (locale_t)0)
+		freelocale(c_locale);
+	return len;
+}
+
 void resp_double(struct buf *b, bool resp3, double v)
 {
 	char text[DOUBLE_MAX_BYTES];
@@ -129,7 +142,7 @@ void resp_double(struct buf *b, bool resp3, double v)
 	else if (isinf(v))
 		len = snprintf(text, sizeof text, v < 0 ? "-inf" : "inf");
 	else
-		len = snprintf(text, sizeof text, "%.3f", v);
+		len = print_with_point(text, sizeof text, v);
 	if (len < 0 || (size_t)len >= sizeof text)
 		return;
 	if (!resp3) {

@@ -230,6 +230,20 @@ static void test_look_shardinfo(void **state)
 	expect_start(x, "%8\r\n$5\r\nslots\r\n:64\r\n");
 }
 
+static void test_look_shardinfo_is_never_half_written(void **state)
+{
+	(void)state;
+	struct wire *x = dial(0);
+	w.sh[0].cfg.direct_port = 7601;
+	w.sh[0].cfg.direct_host = "127.0.0.1";
+	w.sh[0].cfg.threads = 64;
+	x->link.out.max = w.sh[0].clients->running.max = ERROR_MAX_BYTES + 100;
+	queue(x, "SHARDINFO");
+	feed(x);
+	w.sh[0].cfg.threads = THREADS;
+	assert_true(x->close_wanted);
+}
+
 static void test_look_shardinfo_tells_a_port_for_each_thread(void **state)
 {
 	(void)state;
@@ -259,6 +273,7 @@ int main(void)
 		TEST(test_look_break_of_a_client_that_is_gone),
 		TEST(test_look_stats_of_node_and_shards),
 		TEST(test_look_shardinfo),
+		TEST(test_look_shardinfo_is_never_half_written),
 		TEST(test_look_shardinfo_tells_a_port_for_each_thread),
 	};
 	return cmocka_run_group_tests_name("client_look", tests, NULL, NULL);
