@@ -1,5 +1,6 @@
 /* include/locker/node.h: the life of a node in somebody's program. Its calls are in calls.c. */
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,8 +26,20 @@ _Static_assert(LOCKER_NODE_ERROR == (int)LOG_ERROR && LOCKER_NODE_WARN == (int)L
 		       LOCKER_NODE_INFO == (int)LOG_INFO && LOCKER_NODE_DEBUG == (int)LOG_DEBUG,
 	"levels are the same");
 
+/* A closed one would be the next file to be opened, and the log would go into the state file. */
+static void fill_standard_files(void)
+{
+	int fd;
+	do
+		fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+	while (fd >= 0 && fd <= STDERR_FILENO);
+	if (fd >= 0)
+		(void)close(fd);
+}
+
 struct locker_node *node_embed(const struct config *cfg)
 {
+	fill_standard_files();
 	struct locker_node *node = calloc(1, sizeof *node);
 	if (node == NULL)
 		return NULL;

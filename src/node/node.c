@@ -1,7 +1,6 @@
 #include "node/node.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -424,24 +423,12 @@ void node_set_log(const struct config *cfg)
 	log_set_prefix(prefix);
 }
 
-/* A closed one would be the next file to be opened, and the log would go into the state file. */
-static void fill_standard_files(void)
-{
-	int fd;
-	do
-		fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-	while (fd >= 0 && fd <= STDERR_FILENO);
-	if (fd >= 0)
-		(void)close(fd);
-}
-
 int node_new(const struct config *cfg, int stop_fd, const struct log_sink *log, struct node **ret,
 	char *why, size_t why_bytes)
 {
 	struct node *n = calloc(1, sizeof *n);
 	if (n == NULL)
 		return fail(-ENOMEM, why, why_bytes, "out of memory");
-	fill_standard_files();
 	n->cfg = *cfg;
 	n->stop_fd = stop_fd;
 	n->log = log;

@@ -291,6 +291,7 @@ class ClosedStandardFiles(TestCase):
         node = cluster[1]
         node.spawn(preexec=lambda: os.closerange(0, 3))
         eventually(lambda: os.path.exists(state_path(node)) and os.path.getsize(state_path(node)) > SLOT, "a state")
+        self.assertEqual({os.readlink(f"/proc/{node.process.pid}/fd/{fd}") for fd in range(3)}, {"/dev/null"})
         self.assertEqual(node.terminate(), 0)
         self.assertFalse(b"node 1:" in read(state_path(node)))
         cluster.close()
