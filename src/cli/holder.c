@@ -85,12 +85,13 @@ static void acquire(struct holder *h)
 	if (outcome == LOCKER_OK)
 		return;
 	/* It has just ended, or there is no memory now. */
-	if (wait_left_ms(h) > 0 || ++h->rivals <= RIVALS_MAX) {
+	bool again = wait_left_ms(h) > 0 || ++h->rivals <= RIVALS_MAX;
+	if (outcome == LOCKER_MEMORY || !again)
+		(void)snprintf(h->why, sizeof h->why, "%s", locker_outcome_sentence(outcome));
+	if (again)
 		pause_for(h, PAUSE_MS);
-		return;
-	}
-	(void)snprintf(h->why, sizeof h->why, "%s", locker_outcome_sentence(outcome));
-	h->state = HOLDER_REFUSED;
+	else
+		h->state = HOLDER_REFUSED;
 }
 
 /* What is asked for is too much for every node, or makes no sense to any. */

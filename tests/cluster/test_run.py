@@ -457,6 +457,9 @@ class Signals(Runs, ClusterCase):
         """Danger: it hangs without a word."""
         process = self.spawn("run", self.key, "--", "true", preexec_fn=lambda: refuse.refuse(getrandom="ENOSYS"))
         self.assertRun(self.end(process, timeout=30), NOT_ACQUIRED)
+        process = self.spawn("elect", self.key, "--", "true", preexec_fn=lambda: refuse.refuse(getrandom="ENOSYS"))
+        self.assertTrue(select.select([process.stderr], [], [], 30)[0])
+        self.assertIn(b"still waiting", process.stderr.readline())
 
     def guard_of(self, process, diary):
         """Its process id, when there is one that lives."""
