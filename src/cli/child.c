@@ -32,7 +32,7 @@ static void wait_out(struct child_term term, int fd, int alarm_fd)
 		int64_t left_ns = term.run_ns - instant_between_ns(term.since, now);
 
 		alarm_set(alarm_fd, now, left_ns);
-		bool news = poll(p, 2, -1) > 0 && p[0].revents != 0;
+		bool news = poll(p, 2, left_ns > 0 ? -1 : 0) > 0 && p[0].revents != 0;
 		if (news ? read(fd, &term, sizeof term) != (ssize_t)sizeof term : left_ns <= 0)
 			return;
 	}
