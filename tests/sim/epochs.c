@@ -80,24 +80,14 @@ bool epochs_stuck(const struct world *w, unsigned more)
 	return w->churn && lost > shape_masters(c) - shape_majority(c);
 }
 
-/* A sole master that has found its file outdated decides no change, and in quarantine it grants no
- * lock. If it hears of no later epoch before it votes, the cluster is split (protocol.md 4). */
-static bool is_idle_alone(const struct world *w, const struct force *f)
-{
-	const struct node *n = &w->node[__builtin_ctz(f->there)];
-	return shape_masters(&f->config) == 1 && n->reg.promised.n == BALLOT_MAX &&
-	       n->restart.status == NODE_QUARANTINE;
-}
-
 /* Two quorums at a time know nothing of one another. */
-void epochs_check_quorums(struct world *w)
+static void check_quorums(struct world *w)
 {
 	struct force v[NODES_MAX];
 	unsigned n = epochs_in_force(w, v);
 	const struct force *one = NULL;
 	for (unsigned i = 0; i < n; i++) {
-		if (count_bits(v[i].there) < shape_majority(&v[i].config) ||
-			is_idle_alone(w, &v[i]))
+		if (count_bits(v[i].there) < shape_majority(&v[i].config))
 			continue;
 		if (one != NULL)
 			violation(w, RUN_UNSAFE,
@@ -151,7 +141,7 @@ void epochs_see(struct world *w, unsigned id, const struct membership *m)
 	}
 	w->top_epoch = s.epoch > w->top_epoch ? s.epoch : w->top_epoch;
 	if (n->up)
-		epochs_check_quorums(w);
+		check_quorums(w);
 }
 
 void epochs_first(struct world *w)
