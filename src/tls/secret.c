@@ -37,7 +37,7 @@ static __attribute__((format(printf, 2, 3))) bool refuse(
 	va_end(args);
 	if (at->line > 0)
 		(void)snprintf(line, sizeof line, ":%u", at->line);
-	(void)snprintf(at->why, TLS_WHY_BYTES, "%.180s%s: %s", at->path, line, text);
+	(void)snprintf(at->why, TLS_WHY_BYTES, "%.170s%s: %s", at->path, line, text);
 	return false;
 }
 
