@@ -82,13 +82,19 @@ static struct membership with_known_addrs(const struct members *m, const struct 
 	return ret;
 }
 
-/* Act by @config, which is committed; @mine: by a round of this node. */
+/* Act by @config, which is committed; @mine: by a round of this node. But no node becomes the only
+ * master by a change that it has forgotten: it needed nobody to go on from there. */
 static void adopt(struct members *m, uint64_t now_ns, const struct membership *config, bool mine)
 {
 	struct membership *c = &m->reg.committed;
 	uint8_t by = 0;
 	if (config->epoch <= c->epoch)
 		return;
+	if (is_news_of_its_own(m, config) && !is_alone(m, c)) {
+		m->refused_epoch = config->epoch;
+		begin_to_abstain(m);
+		return;
+	}
 	if (config->epoch == c->epoch + 1)
 		by = m->reg.accepted.epoch != 0 && membership_same(&m->reg.accepted, config)
 			     ? m->reg.accepted_at.node
@@ -505,6 +511,11 @@ bool members_may_be_behind(const struct members *m)
 		unaware += p->accepted_none && p->epoch <= c->epoch;
 	}
 	return members_abstains(m) && unaware <= c->n_masters - plan_majority(c);
+}
+
+bool members_must_stop(const struct members *m)
+{
+	return m->refused_epoch > m->reg.committed.epoch;
 }
 
 const struct members_peer *members_peer(const struct members *m, uint8_t node)

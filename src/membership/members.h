@@ -124,6 +124,9 @@ bool members_settled(const struct members *m);
 /* This node has lost its register, and may have voted or reported in a later epoch than it knows.
  * The latest one that it knows may not be durable yet: ask when no write is pending. */
 bool members_may_be_behind(const struct members *m);
+/* A change that this node has forgotten made it the only master. Only its operator can tell whether
+ * another one followed. */
+bool members_must_stop(const struct members *m);
 /* The sequence of members_set() is over, once; @error: "" or why, as SETNODES answers it. */
 bool members_take_result(struct members *m, char error[MEMBERS_ERROR_MAX_BYTES]);
 /* Where it stands; false: none is running. step counts from 1. */

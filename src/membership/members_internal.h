@@ -95,6 +95,7 @@ struct members {
 	uint8_t self;
 	uint32_t attempt_ms;
 	bool forgetful; /* and not yet sure which decisions its former life may have voted in */
+	uint64_t refused_epoch; /* decided, and not acted by: members_must_stop() */
 	struct prng rng;
 	struct members_register reg;
 	bool dirty;   /* reg is not what `writing` or the file has */

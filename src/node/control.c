@@ -79,10 +79,17 @@ static void outdated(void *arg, const char *reason)
 	struct clocks now = clocks(n);
 	if (voting_trusts_file(n, &now))
 		fatal(n, "the state file is an old copy, and this node has voted by it: a lock may "
-			 "have "
-			 "two holders. Start the node again: it then waits as after a crash");
+			 "have two holders. Start the node again: it then waits as after a crash");
 	else
 		voting_outdated(n, reason, &now);
+}
+
+static void stop_if_left_alone(struct node *n)
+{
+	if (members_must_stop(n->members))
+		fatal(n, "this node has forgotten the change that made it the only master, and "
+			 "others may have followed. Remove its state file, and name a node that "
+			 "knows the present members: --join HOST:PORT");
 }
 
 static void learn(void *arg, const struct membership *config)
@@ -251,6 +258,7 @@ static void turn(struct node *n)
 	take_mail(n, &now);
 	if (!n->draining)
 		peering_work(n->peering, &set[POLL_PEERING]);
+	stop_if_left_alone(n);
 	if (!n->done) {
 		durable_serve(n, now.mclk);
 		voting_serve(n, &now);

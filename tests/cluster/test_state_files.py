@@ -322,6 +322,30 @@ class OldCopyOfASoleMaster(TestCase):
         self.assertIn("quarantine", master.log())
         cluster.close()
 
+    def test_it_stops_when_it_hears_that_it_was_left_alone(self) -> None:
+        """Danger: it believes a node that has missed the last changes, and grants beside its successor."""
+        cluster = Cluster(2)
+        self.addCleanup(cluster.abandon)
+        former, stale = cluster[1], cluster[2]
+        copy = read(state_path(former))
+        self.assertEqual(cluster.set_nodes_at_last((former.id,), (stale.id,)), b"OK")
+        cluster.wait_copied(stale)
+        stale.kill()
+        successor = cluster.add_node()
+        self.assertEqual(cluster.set_nodes_at_last((successor.id,)), b"OK")
+        former.kill()
+        successor.kill()
+        write(state_path(former), copy)
+        stale.start()
+        former.spawn()
+        self.assertEqual(former.wait_exit(), 1)
+        self.assertIn("made it the only master", former.log())
+        successor.start()
+        os.remove(state_path(former))
+        former.start(join=successor.peer_address, masters=None, new_cluster=False)
+        self.assertIn(f"masters {successor.id} (quorum 1)", former.log())
+        cluster.close()
+
 
 class OldCopies(Case):
     """A file that is put back after the node has run again."""

@@ -144,7 +144,7 @@ static bool same_register(const struct members_register *a, const struct members
 }
 
 /* Could those who do not know what followed @epoch decide it again, with @id among them? A node of
- * which @epoch consists notices that it has forgotten, if it hears of it (members.c). */
+ * which @epoch consists does not act by it, if it only hears of it (members.c). */
 static bool may_decide_again(const struct world *w, unsigned id, uint64_t epoch, bool hears)
 {
 	const struct shape *c = &w->epoch[epoch % EPOCHS_MAX];
@@ -178,6 +178,7 @@ static bool copy_is_harmless(const struct world *w, unsigned id)
 
 static void lose_ceiling(struct node *n)
 {
+	n->has_forgotten = true;
 	n->lost_ceiling_n = n->durable_n > n->lost_ceiling_n ? n->durable_n : n->lost_ceiling_n;
 }
 

@@ -280,6 +280,7 @@ enum mutant {
 	MUTANT_FORGETFUL_VOUCHES, /* two masters without files believe each other */
 	MUTANT_ABSTAINER_VOUCHES, /* a master that still abstains counts for one that has lost its
 				     file */
+	MUTANT_ALONE_BY_NEWS,     /* a node is the only master by a change that it forgot */
 	MUTANT_FORGETFUL_ACCEPTS, /* a node completes a change before it has heard a majority */
 	MUTANT_JOINER_FORGETFUL,  /* a node becomes a master before it has heard a majority of the
 				     masters */

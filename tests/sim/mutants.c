@@ -247,6 +247,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_LATE_UNLEARNED] = "late-unlearned",
 	[MUTANT_FORGETFUL_VOUCHES] = "forgetful-vouches",
 	[MUTANT_ABSTAINER_VOUCHES] = "abstainer-vouches",
+	[MUTANT_ALONE_BY_NEWS] = "alone-by-news",
 	[MUTANT_FORGETFUL_ACCEPTS] = "forgetful-accepts",
 	[MUTANT_JOINER_FORGETFUL] = "joiner-forgetful",
 	[MUTANT_STAYER_UNSYNCED] = "stayer-unsynced",

@@ -375,7 +375,7 @@ static void test_members_alone_and_voted_out_of_its_memory(void **state)
 
 /* The masters shrink to node 2, which then adds node 3. An old copy takes node 2 back to before
  * both changes, and the only node that it reaches knows the first alone: node 2 needs nobody else
- * to decide the second one again. */
+ * to grant locks, or to decide the second change again. */
 static void test_members_left_alone_by_a_change_it_has_forgotten(void **state)
 {
 	(void)state;
@@ -398,10 +398,16 @@ static void test_members_left_alone_by_a_change_it_has_forgotten(void **state)
 	link_nodes(1, 2, true);
 	link_nodes(2, 1, true);
 	settle();
-	assert_int_equal(w.disk[2].committed.epoch, 2);
+	assert_int_equal(w.disk[2].committed.epoch, 1);
+	assert_true(members_must_stop(w.m[2]));
 	assert_int_equal(set_nodes(2, "\2\1", NULL, why), 0);
 	later(SEC);
-	assert_int_equal(w.disk[2].committed.epoch, 2);
+	assert_int_equal(w.disk[2].committed.epoch, 1);
+	members_learn(w.m[2], w.now_ns, &w.disk[3].committed);
+	settle();
+	assert_false(members_must_stop(w.m[2]));
+	assert_int_equal(w.disk[2].committed.epoch, 3);
+	assert_int_equal(w.disk[2].promised.n, BALLOT_MAX);
 }
 
 static void carry(unsigned from, unsigned to)

@@ -350,12 +350,28 @@ static void shards(struct sim *s, unsigned id)
 	node_drain(s, id);
 }
 
+/* Its operator removes the file, and names a node that knows the present members. */
+static void node_rejoin(struct sim *s, unsigned id)
+{
+	uint64_t top = 1;
+	JUDGE(s, s->forgot == id);
+	node_crash(s, id);
+	for (unsigned other = 1; other <= s->n; other++)
+		if (s->nodes[other].disk.committed.epoch > top)
+			top = s->nodes[other].disk.committed.epoch;
+	s->nodes[id].disk = (struct members_register){.committed = s->history[top]};
+	s->nodes[id].forgetful = true;
+	s->nodes[id].up_ns = s->now_ns + TICK_MS * MS;
+}
+
 static void nodes_go_on(struct sim *s)
 {
 	for (unsigned id = 1; id <= s->n; id++) {
 		struct sim_node *n = &s->nodes[id];
 		if (!n->alive && s->now_ns >= n->up_ns)
 			node_start(s, id);
+		if (n->alive && members_must_stop(n->m))
+			node_rejoin(s, id);
 		if (!n->alive)
 			continue;
 		if (n->writing && s->now_ns >= n->written_ns) {

@@ -44,6 +44,7 @@ const struct release_code release_present = {
 	.engine.stats = engine_stats,
 	.members.follows = members_follows,
 	.members.may_be_behind = members_may_be_behind,
+	.members.must_stop = members_must_stop,
 	.view = {.entry = entry,
 		.entries = entries,
 		.sealed_n = free_maxn,

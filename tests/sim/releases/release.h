@@ -69,6 +69,7 @@ struct members_calls {
 	typeof(members_settled) *settled;
 	typeof(members_follows) *follows;             /* NULL in the first release */
 	typeof(members_may_be_behind) *may_be_behind; /* the same */
+	typeof(members_must_stop) *must_stop;         /* the same */
 };
 
 struct release_code {
