@@ -29,6 +29,7 @@
 
 #include "acl/acl.h"
 #include "base/log.h"
+#include "base/sha256.h"
 #include "frontend/frontend.h"
 #include "transport/links.h"
 #include "wire/decimal.h"
@@ -124,7 +125,7 @@ struct client_conn {
 	bool resumed; /* its next input is what was kept */
 	uint8_t look; /* enum look */
 	struct result looked;
-	uint64_t looked_hash; /* of its value */
+	uint8_t looked_digest[SHA256_BYTES]; /* of its value */
 	/* Reply slots: [head, tail), numbers grow for ever, capacity is a power of two. */
 	struct slot *slots;
 	struct busy *busy; /* reply_ring.c */

@@ -410,7 +410,7 @@ bool op_look_first(
 static void look_finish(struct shard *s, struct client_conn *conn, const struct result *r)
 {
 	conn->looked = *r;
-	conn->looked_hash = hash_bytes(r->value);
+	sha256_of(r->value, conn->looked_digest);
 	conn->looked.value = conn->looked.client = (struct bytes){0};
 	conn->look = LOOK_DONE;
 	client_progress(s, conn);

@@ -357,6 +357,8 @@ enum run command_run(struct request *rq)
 	struct client_conn *conn = rq->conn;
 	struct buf *running = &rq->c->running;
 	size_t bound = ERROR_MAX_BYTES + rq->bytes;
+	if (conn->look == LOOK_ASKED)
+		return RUN_WAIT;
 	rq->command = find_again(rq->c, rq->argv[0]);
 	bool big = rq->command != NULL && (rq->command->flags & CMD_BIG) != 0;
 	bool direct = pending_empty(conn) && !big;
@@ -369,6 +371,9 @@ enum run command_run(struct request *rq)
 		return RUN_PENDING;
 	}
 	enum run ret = run_handler(rq);
+	/* It was refused when it ran again: its read is no answer for the next command. */
+	if (conn->look == LOOK_DONE)
+		conn->look = LOOK_NONE;
 	/* A push that came first may have been too much for a client that does not read. */
 	if ((ret != RUN_DONE && ret != RUN_CLOSE) || conn->closing)
 		return ret;

@@ -47,6 +47,7 @@ static void pen_map(struct pen *pen, bool resp3, unsigned pairs)
 	LIT(pen, "\r\n");
 }
 
+/* Once for each reply: there is no more room. */
 static struct pen pen_at_end(struct buf *b, size_t bound_bytes)
 {
 	CHECK(b->cap - b->len >= bound_bytes);
@@ -158,6 +159,12 @@ static void write_value_pttl(struct buf *b, const struct result *r)
 	pen_done(b, &pen);
 }
 
+static void write_no_value_pttl(struct buf *b, bool resp3)
+{
+	const char *text = resp3 ? "*2\r\n_\r\n:-2\r\n" : "*2\r\n$-1\r\n:-2\r\n";
+	write_bytes(b, text, strlen(text));
+}
+
 static void reply_good(
 	struct buf *b, bool resp3, enum reply_kind kind, uint64_t token, const struct result *r)
 {
@@ -257,9 +264,7 @@ static bool reply_negative(struct buf *b, bool resp3, enum reply_kind kind, enum
 	case REPLY_VALUE_PTTL:
 		if (!absent)
 			return false;
-		write_bytes(b, "*2\r\n", 4);
-		write_null(b, resp3);
-		write_bytes(b, ":-2\r\n", 5);
+		write_no_value_pttl(b, resp3);
 		return true;
 	default:
 		return false;

@@ -1,4 +1,3 @@
-#include "base/hash.h"
 #include "frontend/client.h"
 #include "frontend/script_plan.h"
 #include "frontend/scripts.h"
@@ -145,6 +144,14 @@ static enum run lease(struct request *rq, unsigned index, enum op_kind kind, boo
 	return start(rq, index, &ev);
 }
 
+/* The lock that op_look_first() has found has this value. */
+static bool is_looked(const struct request *rq, struct bytes value)
+{
+	uint8_t digest[SHA256_BYTES];
+	sha256_of(value, digest);
+	return same_bytes(digest, rq->conn->looked_digest, sizeof digest);
+}
+
 /* What is left is asked for first, by quorum. The time from that answer to the extension comes on
  * top: longer, not shorter, than the sum. By its token it is the lease that was asked for, or none.
  * False: return *ret_run. */
@@ -157,7 +164,7 @@ static bool add_to_left(struct request *rq, struct op_request *op, uint32_t add_
 	if (ret_left->outcome != OUT_OK)
 		return true;
 	uint64_t ms = add_ms + lease_left_ms(ret_left->remaining_ns);
-	if (ms > max_ms && rq->conn->looked_hash != hash_bytes(op->value)) {
+	if (ms > max_ms && !is_looked(rq, op->value)) {
 		ret_left->outcome = OUT_NOTOWNER;
 		return true;
 	}
@@ -266,7 +273,7 @@ static enum run look(struct request *rq, const struct plan_input *in, const stru
 		return run;
 	if (r.outcome != OUT_OK && r.outcome != OUT_NULL)
 		return reply_looked(rq, REPLY_PLAN, p->replies, &r);
-	plan_look(rq->out, rq->conn->resp3, in, rq->conn->looked_hash,
+	plan_look(rq->out, rq->conn->resp3, in, p->value.p != NULL && is_looked(rq, p->value),
 		r.outcome == OUT_OK ? r.remaining_ns : 0);
 	return RUN_DONE;
 }

@@ -1,6 +1,5 @@
 #include "frontend/script_plan.h"
 
-#include "base/hash.h"
 #include "frontend/client.h"
 
 /* How the key is when the script begins. */
@@ -411,8 +410,7 @@ bool script_is_understood(struct bytes text, const char **ret_why)
 	return ok || plan(&in, true, &p);
 }
 
-void plan_look(
-	struct buf *b, bool resp3, const struct plan_input *in, uint64_t hash, uint64_t left_ns)
+void plan_look(struct buf *b, bool resp3, const struct plan_input *in, bool mine, uint64_t left_ns)
 {
 	static _Thread_local struct lua l;
 	struct script_plan p;
@@ -421,8 +419,7 @@ void plan_look(
 	if (!script_plan(in, &p) || !lua_read(&l, in->text))
 		return;
 	prepare(&l, in);
-	bool mine = left_ns != 0 && p.value.p != NULL && hash == hash_bytes(p.value);
-	run(&l, in, false, left_ns != 0, mine ? p.value : l.secret, &t);
+	run(&l, in, false, left_ns != 0, left_ns != 0 && mine ? p.value : l.secret, &t);
 	uint64_t left_ms = lease_left_ms(left_ns);
 	if (t.result.type == LUA_LEFT)
 		resp_int(b, (int64_t)left_ms + (int64_t)t.result.number);

@@ -38,8 +38,8 @@ struct plan_input {
 bool script_plan(const struct plan_input *in, struct script_plan *ret);
 /* Whether there may be a plan, whatever the arguments. False: *ret_why. */
 bool script_is_understood(struct bytes text, const char **ret_why);
-/* Write the answer of PLAN_LOOK. @hash: of the value that the lock has, @left_ns: 0: it is free. */
-void plan_look(
-	struct buf *b, bool resp3, const struct plan_input *in, uint64_t hash, uint64_t left_ns);
+/* Write the answer of PLAN_LOOK. @mine: the lock has the value of the plan. @left_ns: 0: it is
+ * free. */
+void plan_look(struct buf *b, bool resp3, const struct plan_input *in, bool mine, uint64_t left_ns);
 /* Write the answer to an outcome of the operation; false: it is an error. */
 bool plan_reply(struct buf *b, bool resp3, uint64_t replies, enum outcome outcome);

@@ -9,6 +9,7 @@
 #define NODE_LOCK    "96da70f7716f27d278a5218544df37fd8b0a5e4c"
 #define RUBY_LOCK    "ceb2b2062e40c51a2b3963fd078bc71f11bdc65c"
 #define RUBY_PTTL    "78d2ca48a6dc9ef6892059792a3a0c5237733d64"
+#define POTTERY_LEFT "f5f7bd3a3aa4a63c507c1155c5ea1219b350d992"
 #define SPRING_TAKE  "175897a4e379e99e79a54937be09226f76cdcfe5"
 #define NET_TAKE     "9f614a785a5f9ae8c6396c6b4bf94d2087342603"
 #define DAPR_RELEASE "08741c111900b6318ee3f60cb3c2fa1f6c74d859"
@@ -277,6 +278,46 @@ static void test_client_scripts_look_at_a_lock(void **state)
 	expect_start(x, "-NOQUORUM ");
 }
 
+/* Danger: a rival hears that the lock is its own. */
+static void test_client_scripts_tell_values_of_one_hash_apart(void **state)
+{
+	(void)state;
+	static const char held[] = "\xb8\xfe\x6c\x39\x23\xa4\x4b\xbe-holder-0123456789abcdef";
+	static const char other[] = "\xb8\xfe\x6c\x39\x23\xa4\x4b\xbe-rival--0123456789abcdef";
+	struct wire *x = dial(0);
+	assert_int_equal(hash_bytes(bytes_str(held)), hash_bytes(bytes_str(other)));
+	w.next = (struct result){
+		.kind = OP_READ_QUORUM, .remaining_ns = 1501000000, .value = bytes_str(held)};
+	say(x, with("EVALSHA " POTTERY_LEFT " 1 k $", other));
+	turns(3);
+	expect(x, ":0\r\n");
+}
+
+/* Danger: a command is refused while it reads, and the next one takes that answer for its key. */
+static void test_client_scripts_refused_look_answers_no_other(void **state)
+{
+	(void)state;
+	struct result held = {
+		.kind = OP_READ_QUORUM, .remaining_ns = 1501000000, .value = bytes_str("v")};
+	struct wire *x = dial(0);
+	w.defer = true;
+	say(x, "GET before");
+	say(x, "EVALSHA " POTTERY_LEFT " 1 a v");
+	turns(3);
+	assert_int_equal(set_users("user default on nopass ~b* +@all\n"), 0);
+	say(x, "EVALSHA " POTTERY_LEFT " 1 b v");
+	complete("before", held); /* the script runs again, and its read is still under way */
+	turns(3);
+	complete("a", held);
+	turns(3);
+	expect_start(x, "$1\r\nv\r\n-NOPERM ");
+	assert_non_null(op_on("b"));
+	held.value = bytes_str("rival");
+	complete("b", held);
+	turns(3);
+	expect(x, ":0\r\n");
+}
+
 static void test_client_scripts_loaded_on_one_thread_run_on_another(void **state)
 {
 	(void)state;
@@ -516,6 +557,8 @@ int main(void)
 		TEST(test_client_scripts_what_is_no_lock_is_refused),
 		TEST(test_client_scripts_texts_and_bad_arguments),
 		TEST(test_client_scripts_look_at_a_lock),
+		TEST(test_client_scripts_tell_values_of_one_hash_apart),
+		TEST(test_client_scripts_refused_look_answers_no_other),
 		TEST(test_client_scripts_loaded_on_one_thread_run_on_another),
 		TEST(test_client_scripts_kept_texts_are_bounded),
 		TEST(test_client_scripts_add_asks_first),
