@@ -20,7 +20,8 @@
  *	locker_node_free(node);
  *
  * `new-cluster` says that the cluster has never run, so that nobody waits for forgotten leases. It
- * is ignored where the state file exists. A node that has lost that file starts without it.
+ * is ignored where the state file exists. Give it at the first start only: after a lost file, or at
+ * a restart with `ephemeral`, it can give a lock a second holder.
  *
  * It is a node like any other: it votes, other nodes speak to it, and clients may, unless it says
  * `listen none`. The program that embeds it talks to it without a socket. Commands and answers are
@@ -44,6 +45,8 @@
  *
  * The library writes to no stream, ends no process, and changes neither signal handlers nor limits
  * of the process; it opens files and sockets, so RLIMIT_NOFILE has to leave room for `max-clients`.
+ * It opens /dev/null in place of a closed standard stream. A node reserves gigabytes of address
+ * space, so mlockall() needs MCL_ONFAULT.
  * One thing it does not survive: a node that finds its own tables broken aborts, for it could grant
  * a lock twice. */
 #pragma once
@@ -107,14 +110,16 @@ LOCKER_API enum locker_outcome locker_node_reload(struct locker_node *node);
 
 /* Tell it to stop, and do not wait for that: it ends what clients wait for, finishes what it was
  * asked before, and closes its ports, within 2 seconds where nothing is slow. Until then it refuses
- * new locks, and still takes LOCKER_RELEASE. Locks that are held stay held, at the other nodes.
+ * new locks, and still takes LOCKER_RELEASE. An idle node ends at once, so release before you stop.
+ * Locks that are held stay held, at the other nodes. A signal handler may call this.
  * Stopping twice, or before the start, is fine; it cannot be started again. */
 LOCKER_API void locker_node_stop(struct locker_node *node);
 
 /* Wait until it has stopped, by itself or because it was told. LOCKER_OK: it was told;
  * LOCKER_REFUSED: it could not go on, and @why says more (another node has its id, ...);
  * LOCKER_TIMEOUT: it was told, and a thread of it did not end within 10 seconds (a callback that
- * does not return?): it may be waited for again. LOCKER_USAGE: it was not started, or this is a
+ * does not return?): a second wait lasts until it has. An on_log that does not return
+ * may hold up the first one, too. LOCKER_USAGE: it was not started, or this is a
  * callback of it. */
 LOCKER_API enum locker_outcome locker_node_wait(
 	struct locker_node *node, char *why, size_t why_bytes);

@@ -247,6 +247,11 @@ static void turn(struct node *n)
 	int r = poll(set, n->draining ? POLL_PEERING : POLL_MAX, asleep ? timeout : 0);
 	if (asleep)
 		mailbox_awake(n->mail);
+	if (r < 0 && errno == EINVAL) {
+		give_up(n, "the limit of open files (RLIMIT_NOFILE) was lowered too far: raise it");
+		log_error("stopping: %s", n->why);
+		return;
+	}
 	if (r < 0) {
 		CHECK(errno == EINTR || errno == EAGAIN || errno == ENOMEM);
 		return;
@@ -291,8 +296,14 @@ int node_run(struct node *n)
 		log_error("a thread did not end in time");
 		return -ETIMEDOUT;
 	}
-	now = clocks(n);
+	return node_finish(n);
+}
+
+int node_finish(struct node *n)
+{
+	struct clocks now = clocks(n);
 	durable_good_order(n, voting_left_ms(n, &now));
+	state_file_close(&n->file);
 	log_info("stopped");
 	return n->failed_running ? -ECANCELED : 0;
 }

@@ -113,7 +113,7 @@ static void *control_main(void *arg)
 	if (r == -ETIMEDOUT) {
 		move_to(node, LIFE_STUCK, r);
 		(void)threads_stop(n, UINT64_MAX);
-		r = 0;
+		r = node_finish(n);
 	}
 	(void)snprintf(node->why, sizeof node->why, "%s", n->why);
 	move_to(node, LIFE_ENDED, r);
@@ -186,9 +186,7 @@ void locker_node_stop(struct locker_node *node)
 {
 	if (node == NULL)
 		return;
-	(void)pthread_mutex_lock(&node->lock);
 	node->told = true;
-	(void)pthread_mutex_unlock(&node->lock);
 	(void)eventfd_write(node->stop_fd, 1);
 }
 

@@ -285,6 +285,8 @@ int threads_stop(struct node *n, uint64_t until_mclk);
 /* The control loop, in the calling thread. 0: it was told to stop, and has; -ECANCELED: it could
  * not go on, see node.why; -ETIMEDOUT: a thread did not end in time. */
 int node_run(struct node *n);
+/* The rest of node_run(), when all threads have ended. */
+int node_finish(struct node *n);
 void control_init(struct node *n);
 struct peering_hooks control_hooks(struct node *n);
 

@@ -209,6 +209,15 @@ static void *reserve(struct shard_thread *t, size_t bytes)
 	return t->map;
 }
 
+/* The kernel keeps pages that the host program has locked. So new ones take their place. */
+static void zero_map(struct shard_thread *t)
+{
+	void *map = mmap(t->map, t->map_bytes, PROT_READ | PROT_WRITE,
+		MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED, -1, 0);
+	CHECK(map == t->map);
+	(void)madvise(t->map, ENGINE_HOT_BYTES, MADV_HUGEPAGE);
+}
+
 static int make_shard(struct shard_thread *t, char *why, size_t why_bytes)
 {
 	struct shard_config cfg = shard_config_of(t);
@@ -369,8 +378,7 @@ static void settle_kept(struct node *n)
 	fill_budgets(n, n->cfg.threads);
 	for (unsigned i = 0; i < n->cfg.threads; i++) {
 		struct shard_thread *t = &n->threads[i];
-		int r = madvise(t->map, t->map_bytes, MADV_DONTNEED); /* zeroes */
-		CHECK(r == 0);
+		zero_map(t);
 		shard_forget(t->shard, t->map);
 		t->engine = shard_engine(t->shard);
 	}
