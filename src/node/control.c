@@ -88,8 +88,8 @@ static void stop_if_left_alone(struct node *n)
 {
 	if (members_must_stop(n->members))
 		fatal(n, "this node has forgotten the change that made it the only master, and "
-			 "others may have followed. Remove its state file, and name a node that "
-			 "knows the present members: --join HOST:PORT");
+			 "others may have followed. Remove its state file, if it has one, and "
+			 "name a node that knows the present members: --join HOST:PORT");
 }
 
 static void learn(void *arg, const struct membership *config)

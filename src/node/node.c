@@ -225,6 +225,11 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 			"it was alone, wait for "
 			"its longest lease (--max-lease), then say --new-cluster",
 			n->file.path);
+	if (alone && c->join[0] != '\0')
+		log_warn("%s says that this node is the only master. If it may have missed a "
+			 "change of the members, stop this node before it votes: the cluster "
+			 "would split",
+			c->join);
 	if (n->has_file && master && !n->self.first_boot)
 		log_warn("%s is not there: waiting as after a loss of memory (a first boot of a "
 			 "new cluster says --new-cluster)",

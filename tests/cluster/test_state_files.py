@@ -346,6 +346,21 @@ class OldCopyOfASoleMaster(TestCase):
         self.assertIn(f"masters {successor.id} (quorum 1)", former.log())
         cluster.close()
 
+    def test_without_a_file_it_follows_the_advice_and_is_warned(self) -> None:
+        """Danger: a --join that was left in its options names a node that has missed the last changes."""
+        cluster = Cluster(2, ephemeral=True, **QUICK)
+        self.addCleanup(cluster.abandon)
+        master, replica = cluster[1], cluster[2]
+        self.assertEqual(cluster.set_nodes_at_last((master.id,), (replica.id,)), b"OK")
+        cluster.wait_copied(replica)
+        master.kill()
+        master.spawn(new_cluster=False)
+        self.assertEqual(master.wait_exit(), 1)
+        master.start(join=replica.peer_address, masters=None, new_cluster=False)
+        self.assertIn(f"{replica.peer_address} says that this node is the only master", master.log())
+        cluster.wait_active(nodes=[master])
+        cluster.close()
+
 
 class OldCopies(Case):
     """A file that is put back after the node has run again."""
