@@ -648,7 +648,7 @@ bool arg_text(struct request *rq, unsigned i, const char *what, unsigned max, st
 /* The shard's part: entries, encoded already, to @text. */
 void walk_answer(struct shard *s, const struct ask *ask, struct tally *t, struct buf *text);
 void walk_reply(const struct shard *s, const struct ask *ask, const struct tally *t,
-	const struct buf *text, struct buf *b);
+	const struct buf *text, size_t unsent_bytes, struct buf *b);
 
 /* ---- command_info.c ---- */
 /* Of a node, or NULL: nothing is known of it. */

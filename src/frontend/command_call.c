@@ -288,6 +288,18 @@ static bool may_start(struct request *rq, struct op_request *op)
 	return true;
 }
 
+/* The answers of all commands under way may come in one turn, before the client can read any. */
+static bool read_lacks_room(const struct request *rq, const struct op_request *op)
+{
+	enum { ANSWER_MAX_BYTES = ERROR_MAX_BYTES + VALUE_MAX_BYTES + CLIENT_NAME_MAX_BYTES };
+	if (op->kind != OP_READ && op->kind != OP_READ_QUORUM)
+		return false;
+	const struct shard_config *c = &rq->s->cfg;
+	size_t owed = rq->conn->unfinished - rq->conn->waits;
+	return owed > 0 &&
+	       c->output_soft_bytes + (owed + 1) * ANSWER_MAX_BYTES > c->output_max_bytes;
+}
+
 enum run op_start(struct request *rq, struct event *ev, struct op_options options)
 {
 	struct shard *s = rq->s;
@@ -297,7 +309,7 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	bool hashed = rq->hash != 0 && op->key.p == rq->argv[1].p && op->key.len == rq->argv[1].len;
 	op->hash = hashed ? rq->hash : hash_bytes(op->key);
 	uint32_t key_hash = (uint32_t)(op->hash >> 32);
-	if (pending_busy(conn, key_hash))
+	if (pending_busy(conn, key_hash) || read_lacks_room(rq, op))
 		return RUN_WAIT;
 	unsigned shard = shard_of_hash(s, op->hash);
 	if (shard != s->cfg.index && mail_holds_up(s, conn, shard, rq->bytes))

@@ -332,7 +332,8 @@ static void reply_summary(const struct shard *s, const struct gather *g, bool re
 }
 
 /* Where memory runs out, a text may lack lines, or @b is empty. */
-static void write_reply(struct shard *s, const struct gather *g, bool resp3, struct buf *b)
+static void write_reply(
+	struct shard *s, const struct gather *g, bool resp3, size_t unsent_bytes, struct buf *b)
 {
 	struct buf *text = &s->clients->answer;
 	switch (g->ask.question) {
@@ -366,7 +367,7 @@ static void write_reply(struct shard *s, const struct gather *g, bool resp3, str
 		break;
 	case ASK_SCAN:
 	case ASK_LOCKS:
-		walk_reply(s, &g->ask, &g->tally, &g->text, b);
+		walk_reply(s, &g->ask, &g->tally, &g->text, unsent_bytes, b);
 		break;
 	case ASK_STATS:
 		stats_reply(s, &g->tally, &g->ask, &g->text, resp3, b);
@@ -408,7 +409,7 @@ static void gather_finish(struct shard *s, struct call *call)
 		if (g->tally.failed)
 			client_out_of_memory(s, conn);
 		else
-			write_reply(s, g, resp3, b);
+			write_reply(s, g, resp3, client_unsent_bytes(conn), b);
 		if (b->len == 0)
 			client_out_of_memory(s, conn);
 		reply_close(s, conn, slot, b);
@@ -417,7 +418,7 @@ static void gather_finish(struct shard *s, struct call *call)
 		struct buf *b = &s->clients->scratch;
 		b->len = 0;
 		if (!g->tally.failed)
-			write_reply(s, g, true, b);
+			write_reply(s, g, true, 0, b);
 		answer_guest(&g->guest, bytes_of(b->data, b->len));
 	}
 	gather_free(g);

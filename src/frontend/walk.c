@@ -136,16 +136,17 @@ static void bulk_number(struct buf *b, uint64_t n)
 }
 
 void walk_reply(const struct shard *s, const struct ask *ask, const struct tally *t,
-	const struct buf *text, struct buf *b)
+	const struct buf *text, size_t unsent_bytes, struct buf *b)
 {
 	if (t->no_copy) {
 		reply_no_copy(b, false);
 		return;
 	}
-	if (text->len + ERROR_MAX_BYTES > s->cfg.output_max_bytes) {
+	if (unsent_bytes + text->len + ERROR_MAX_BYTES > s->cfg.output_max_bytes) {
 		resp_error(b,
 			"LIMIT %zu bytes of entries are above the limit of a connection's "
-			"output; ask with a smaller COUNT, or with a PREFIX",
+			"output; ask with a smaller COUNT, a PREFIX or MATCH, or raise "
+			"--output-limit",
 			text->len);
 		return;
 	}

@@ -355,11 +355,11 @@ static void test_client_slow_reader_is_closed(void **state)
 	struct wire *x = dial(0);
 	const char *a = key_of(0, "a");
 	const char *b = key_of(0, "b");
-	x->s->cfg.output_max_bytes = 8000;
 	w.defer = true;
 	queue(x, with("GET $", a));
 	queue(x, with("GET $", b));
 	feed(x);
+	x->s->cfg.output_max_bytes = 8000;
 	/* The real length counts, not the bound. */
 	x->link.in_flight_bytes = 7900;
 	complete(b, (struct result){.outcome = OUT_NULL});
@@ -370,6 +370,30 @@ static void test_client_slow_reader_is_closed(void **state)
 	expect(x, "");
 	turn();
 	assert_false(x->open);
+}
+
+/* Danger: all answers of a pipeline come in one turn, and a quick reader is closed as too slow. */
+static void test_client_reads_wait_for_room_for_their_answers(void **state)
+{
+	(void)state;
+	enum { READS = 40 };
+	static const char value[VALUE_MAX_BYTES];
+	struct wire *x = dial(0);
+	x->s->cfg.output_max_bytes = 64 << 10;
+	x->s->cfg.output_soft_bytes = 16 << 10;
+	w.defer = true;
+	for (unsigned i = 0; i < READS; i++)
+		queue(x, with("READ k$ QUORUM", (char[]){(char)('A' + i), '\0'}));
+	feed(x);
+	for (unsigned done = 0; done < READS; forget(x)) {
+		turns(3);
+		assert_true(w.n_ops > done);
+		for (; done < w.n_ops; done++)
+			complete(w.ops[done].key,
+				(struct result){.value = bytes_of(value, sizeof value)});
+		turns(3);
+		assert_true(x->open);
+	}
 }
 
 static void test_client_protocol_error_ends_after_replies(void **state)
@@ -711,6 +735,7 @@ int main(void)
 		TEST(test_client_turns_are_bounded),
 		TEST(test_client_unread_output_pauses_input),
 		TEST(test_client_slow_reader_is_closed),
+		TEST(test_client_reads_wait_for_room_for_their_answers),
 		TEST(test_client_protocol_error_ends_after_replies),
 		TEST(test_client_too_long_is_the_same_at_any_size),
 		TEST(test_client_too_many_words_are_refused),

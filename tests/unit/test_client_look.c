@@ -141,6 +141,19 @@ static void test_look_a_page_above_the_output_limit_is_refused(void **state)
 	assert_true(x->open);
 }
 
+/* Danger: the connection is closed, and a grant before the page is lost. */
+static void test_look_a_page_behind_unsent_replies_is_refused(void **state)
+{
+	(void)state;
+	struct wire *x = dial(0);
+	w.sh[0].cfg.output_max_bytes = 8000;
+	say(x, "LOCKS CURSOR 1"); /* of the other thread */
+	x->link.in_flight_bytes = 8000 - 200;
+	turns(2);
+	assert_true(x->open);
+	expect_start(x, "-LIMIT ");
+}
+
 static void test_look_break_releases_by_token_alone(void **state)
 {
 	(void)state;
@@ -269,6 +282,7 @@ int main(void)
 		TEST(test_look_locks_visits_every_thread),
 		TEST(test_look_locks_need_a_copy),
 		TEST(test_look_a_page_above_the_output_limit_is_refused),
+		TEST(test_look_a_page_behind_unsent_replies_is_refused),
 		TEST(test_look_break_releases_by_token_alone),
 		TEST(test_look_break_of_a_client_that_is_gone),
 		TEST(test_look_stats_of_node_and_shards),
