@@ -1,6 +1,6 @@
 # The unit tests of mutants.txt, linked once more: with the engine whose rules can be broken.
 breaker = static_library('breaker', 'break_rule.c', '../mutants.c', c_args: broken_args,
-    dependencies: engine_dep, include_directories: inc)
+    dependencies: [engine_dep, cmocka], include_directories: inc)
 broken_units = {}
 foreach row : import('fs').read('mutants.txt').strip().split('\n')
     name = row.split()[1]

@@ -15,7 +15,7 @@ TABLE = pathlib.Path(__file__).with_name("mutants.txt")
 
 def fails(program: pathlib.Path, test: str, rule: str) -> bool:
     """By an assertion or by a CHECK. A test that fails leaves its memory behind, so leaks are not looked for."""
-    env = {**os.environ, "LOCKER_TEST_BREAK": rule, "ASAN_OPTIONS": "detect_leaks=0"}
+    env = {**os.environ, "LOCKER_TEST_BREAK": rule, "LOCKER_TEST_ONLY": test, "ASAN_OPTIONS": "detect_leaks=0"}
     done = subprocess.run([program], env=env, check=False, capture_output=True, text=True)
     aborted = "check failed" in done.stderr and done.stdout.endswith(f"[ RUN      ] {test}\n")
     return aborted or f"[  FAILED  ] {test}" in (done.stdout + done.stderr).splitlines()
