@@ -92,7 +92,7 @@ static enum run acl_list(struct request *rq)
 		acl_describe(acl != NULL ? &acl->users[i] : &anybody, line);
 		resp_bulk(rq->out, bytes_of(line->data, line->len));
 	}
-	if (rq->out->len > rq->s->cfg.output_max_bytes) {
+	if (client_unsent_bytes(rq->conn) + rq->out->len > rq->s->cfg.output_max_bytes) {
 		rq->out->len = 0;
 		resp_error(rq->out, "LIMIT the users are longer than --output-limit; use GETUSER");
 	}

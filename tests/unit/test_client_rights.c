@@ -210,6 +210,22 @@ static void test_every_command_needs_its_key(void **state)
 	}
 }
 
+/* Danger: the connection is closed, and the replies before the list are lost. */
+static void test_users_behind_unsent_replies_are_refused(void **state)
+{
+	(void)state;
+	struct wire *x = &w.wires[0];
+	set_users(users);
+	ask(x, "admin", "PING", "");
+	forget(x);
+	x->link.in_flight_bytes = 8000 - 100;
+	x->s->cfg.output_max_bytes = 8000;
+	say(x, "ACL LIST");
+	turns(2);
+	assert_true(x->open);
+	expect_start(x, "-LIMIT ");
+}
+
 static void test_strangers_may_only_log_in(void **state)
 {
 	(void)state;
@@ -371,6 +387,8 @@ int main(void)
 			test_every_command_needs_its_group, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(
 			test_every_command_needs_its_key, world_setup, world_teardown),
+		cmocka_unit_test_setup_teardown(
+			test_users_behind_unsent_replies_are_refused, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(
 			test_strangers_may_only_log_in, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(
