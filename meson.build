@@ -58,6 +58,15 @@ if standalone
         'fuzzers': get_option('fuzz')}, section: 'locker')
 endif
 
+seal_args = get_option('b_lto') ? ['-flto=auto', '-fPIC'] : []
+if cc.get_id() == 'gcc'
+    seal_args += '-flinker-output=nolto-rel'
+endif
+foreach archive : standalone ? ['liblocker.a', 'liblockernode.a'] : ['liblocker.a']
+    meson.add_install_script('tools/seal_archive.py', get_option('libdir') / archive, cc.cmd_array(), seal_args,
+        install_tag: 'devel')
+endforeach
+
 # So that who links the libraries can run what he built. Not root, or another place: nothing is lost.
 meson.add_install_script('sh', '-c', 'PATH=$PATH:/usr/sbin:/sbin ldconfig 2>/dev/null || :',
     skip_if_destdir: true)

@@ -4,6 +4,11 @@ subdir('sim')
 subdir('cluster')
 test('subproject', find_program('python3'), args: [files('test_subproject.py'), meson.project_source_root()],
     suite: 'build', timeout: 120)
+if not get_option('fuzz') and get_option('b_pgo') != 'generate' and not get_option('b_coverage')
+    test('static_libraries', find_program('python3'), args: [files('test_static_libraries.py'), meson.project_build_root(),
+        cc.cmd_array(), get_option('b_sanitize') == 'none' ? [] : '-fsanitize=' + get_option('b_sanitize')],
+        depends: [liblocker.get_static_lib(), liblockernode.get_static_lib()], suite: 'build', timeout: 400)
+endif
 test('check_layers', find_program('python3'), args: [files('test_check_layers.py'), meson.project_source_root(), cc.cmd_array()],
     suite: 'build', timeout: 120)
 test('pages', find_program('python3'), args: [files('test_pages.py'), meson.project_source_root()], suite: 'lint')
