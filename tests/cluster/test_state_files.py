@@ -337,9 +337,10 @@ class OldCopyOfASoleMaster(TestCase):
         successor.kill()
         write(state_path(former), copy)
         stale.start()
-        former.spawn()
-        self.assertEqual(former.wait_exit(), 1)
-        self.assertIn("made it the only master", former.log())
+        for _ in range(2):  # systemd starts it again
+            former.spawn()
+            self.assertEqual(former.wait_exit(), 1)
+            self.assertIn("made it the only master", former.log())
         successor.start()
         os.remove(state_path(former))
         former.start(join=successor.peer_address, masters=None, new_cluster=False)
