@@ -55,10 +55,16 @@ static enum collected state_of(const struct http *h, const struct request *rq, s
 	}
 }
 
-static void suspend(struct http *h, struct request *rq)
+/* MHD aborts at its end if a connection is suspended. */
+static enum MHD_Result suspend(struct http *h, struct request *rq)
 {
+	if (atomic_load_explicit(&h->stop, memory_order_acquire)) {
+		h->node_ran = true;
+		return rq->route->answer(h, rq, COLLECT_NO_NODE, NULL);
+	}
 	list_add_tail(&h->waiting, &rq->waiting);
 	MHD_suspend_connection(rq->connection);
+	return MHD_YES;
 }
 
 static enum MHD_Result begin(struct http *h, struct request *rq)
@@ -78,8 +84,7 @@ static enum MHD_Result begin(struct http *h, struct request *rq)
 				"/locks.json takes cursor=NUMBER and prefix=TEXT");
 		break;
 	}
-	suspend(h, rq);
-	return MHD_YES;
+	return suspend(h, rq);
 }
 
 static enum MHD_Result refuse(struct MHD_Connection *connection, const char *path, bool looks)
@@ -119,10 +124,8 @@ enum MHD_Result request_received(void *arg, struct MHD_Connection *connection, c
 		return begin(h, rq);
 	struct report r;
 	enum collected result = state_of(h, rq, &r);
-	if (result == COLLECT_PENDING) {
-		suspend(h, rq);
-		return MHD_YES;
-	}
+	if (result == COLLECT_PENDING)
+		return suspend(h, rq);
 	h->node_ran |= result == COLLECT_DONE || node_stops(h->node);
 	return rq->route->answer(h, rq, result, &r);
 }

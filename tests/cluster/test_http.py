@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """--http: metrics, probes and the page, over real nodes; and clients that are slow, silent or wrong."""
+import contextlib
 import hashlib
 import http.client
 import json
@@ -297,6 +298,22 @@ class Start(TestCase):
             with cluster[2].client() as client:
                 self.granted(client.cmd("RELEASE", "k", "v"))
             self.assertEqual(cluster[1].wait_exit(), 0)
+
+    def test_it_stops_in_good_order_while_requests_wait(self) -> None:
+        """Danger: libmicrohttpd aborts at its end if a connection is suspended."""
+        def poll(address: str) -> None:
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                for _ in range(1000):
+                    get(address, "/ready")
+
+        address = free_address()
+        with Cluster(1, http=address) as cluster:
+            pollers = [background(poll, address) for _ in range(3)]
+            for _ in range(2):
+                get(address, "/ready")
+            self.assertEqual(cluster[1].terminate(), 0)
+            for join in pollers:
+                join()
 
     def test_address_in_use(self):
         with socket.create_server((free_address().split(":")[0], 0)) as taken:
