@@ -27,7 +27,7 @@ static void reply_stats(const char *state, int64_t slots_voting, int64_t left_ms
 	} numbers[] = {{"node", 1}, {"slots", 64}, {"slots_voting", slots_voting}, {"masters", 2},
 		{"restart_remaining_ms", left_ms}, {"max_lease_ms", 60500}, {"max_memory", 0},
 		{"max_leases", 4000}, {"granted", 7}, {"no_quorum", 1}, {"unknown", 2},
-		{"limit", 3}, {"replica_lag_ms", -1}};
+		{"limit", 3}, {"replica_lag_ms", -1}, {"tls_peer_cert_expires_in_seconds", 9}};
 	size_t n = sizeof numbers / sizeof numbers[0];
 	resp_map(b, true, n + 4);
 	resp_bulk_str(b, "cluster");
@@ -174,6 +174,9 @@ static void test_http_metrics_leave_out_what_is_not_there(void **state)
 	assert_null(strstr(all, "locker_lease_memory_limit_bytes"));
 	assert_null(strstr(all, "locker_replica_lag_seconds"));
 	assert_null(strstr(all, "{peer=\"1\"")); /* itself */
+	/* The first row of this metric is left out, and its head is not. */
+	assert_line(all, "# TYPE locker_tls_certificate_expires_seconds gauge\n"
+			 "locker_tls_certificate_expires_seconds{certificate=\"peer\"} 9");
 }
 
 static void test_http_labels_are_escaped(void **state)
