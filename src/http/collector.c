@@ -9,6 +9,7 @@
 
 enum {
 	TIMEOUT_MS = 3000,   /* a shard that does not answer for so long hangs */
+	TURN_MS = 90000,     /* so does the control thread, which may wait for a disk */
 	PROBE_WAIT_MS = 500, /* a report is complete without its probe after that */
 	PAUSE_MS = 100,      /* between the starts of two reports, or two pulses */
 	LOCKS_PAUSE_MS = 10,
@@ -61,6 +62,8 @@ struct collector {
 	struct rounds pulses;
 	unsigned silent; /* shards that have not answered the current one */
 	enum collected pulse;
+	struct node_turns turns;
+	uint64_t turned_ms; /* when all threads had turned last, or the node did not run */
 
 	/* LAG. One at a time: without a majority it takes longer than a report may. */
 	uint64_t probe_round; /* the report that it was started for; 0: none is under way */
@@ -317,8 +320,11 @@ static void start_pulse(struct collector *c)
 
 static void work_pulse(struct collector *c)
 {
+	if (node_turned(c->node, &c->turns) || node_shards(c->node) == 0 || c->turned_ms == 0)
+		c->turned_ms = c->now_ms;
 	if (c->pulses.running && c->silent == 0)
-		finish_pulse(c, COLLECT_DONE);
+		finish_pulse(
+			c, c->now_ms - c->turned_ms < TURN_MS ? COLLECT_DONE : COLLECT_TIMEOUT);
 	else if (c->pulses.running && c->now_ms - c->pulses.started_ms >= TIMEOUT_MS)
 		finish_pulse(c, COLLECT_TIMEOUT);
 	if (rounds_due(&c->pulses, c->now_ms))

@@ -15,6 +15,7 @@ enum { ASKED_MAX = 64 };
 static struct {
 	int refuses; /* what node_ask() returns */
 	unsigned n;  /* queries that it took */
+	bool control_hangs;
 	struct {
 		node_answer_fn fn;
 		void *context;
@@ -30,6 +31,11 @@ static uint64_t now_ms;
 unsigned node_shards(struct locker_node *n)
 {
 	return node.refuses == -ESHUTDOWN ? 0 : 3;
+}
+
+bool node_turned(struct locker_node *n, struct node_turns *since)
+{
+	return node_shards(n) != 0 && !node.control_hangs;
 }
 
 int node_ask(struct locker_node *n, unsigned shard, const struct node_question *q,
@@ -92,6 +98,7 @@ static int setup(void **state)
 	(void)state;
 	node.n = 0;
 	node.refuses = 0;
+	node.control_hangs = false;
 	now_ms = 1000000;
 	c = collector_new(NULL);
 	return c == NULL ? -1 : 0;
@@ -168,6 +175,30 @@ static void test_collector_pulse(void **state)
 	number = collector_want_pulse(c);
 	pass_ms(1);
 	assert_int_equal(collector_pulse(c, number), COLLECT_NO_NODE);
+}
+
+static enum collected pulse_after_ms(uint64_t ms)
+{
+	uint64_t number = collector_want_pulse(c);
+	pass_ms(ms);
+	answer("");
+	pass_ms(0);
+	return collector_pulse(c, number);
+}
+
+/* Danger: the shards answer, but the node links to no peer that restarts, and nothing ends it. */
+static void test_collector_control_thread_hangs(void **state)
+{
+	(void)state;
+	node.refuses = -ESHUTDOWN; /* a long start does not count */
+	pass_ms(0);
+	pass_ms(600000);
+	node.refuses = 0;
+	node.control_hangs = true;
+	assert_int_equal(pulse_after_ms(89000), COLLECT_DONE);
+	assert_int_equal(pulse_after_ms(1000), COLLECT_TIMEOUT);
+	node.control_hangs = false;
+	assert_int_equal(pulse_after_ms(1000), COLLECT_DONE);
 }
 
 static void test_collector_shard_hangs(void **state)
@@ -282,6 +313,7 @@ int main(void)
 		COLLECTOR(test_collector_report),
 		COLLECTOR(test_collector_report_does_not_wait_for_a_slow_probe),
 		COLLECTOR(test_collector_pulse),
+		COLLECTOR(test_collector_control_thread_hangs),
 		COLLECTOR(test_collector_shard_hangs),
 		COLLECTOR(test_collector_busy_shard_is_asked_again),
 		COLLECTOR(test_collector_no_node),
