@@ -326,12 +326,12 @@ static void check_granted(struct world *w, const struct call *call, const struct
 	early = early || (w->swarm.heirs && r->token <= key->told_token);
 	/* Or one that its client, tired of waiting, took up and released elsewhere. */
 	early = early || (call->client >= CLIENTS_MAX && r->token > call->seen_top);
-	if (!rises && !early && !w->tokens_exempt)
+	if (!rises && !early && key->top > w->forgotten.n)
 		violation(w, RUN_UNSAFE, "tokens: key %u got %" PRIu64 " after %" PRIu64, call->key,
 			r->token, key->top);
 	/* Whatever became of the other locks: a new one has a greater token than all that had been
 	 * granted when it was asked for. */
-	if (!call->idempotent && r->token <= call->seen_top && !w->tokens_exempt)
+	if (!call->idempotent && r->token <= call->seen_top && call->seen_top > w->forgotten.n)
 		violation(w, RUN_UNSAFE,
 			"tokens: key %u got %" PRIu64 ", and %" PRIu64
 			" was granted before that was asked for",
@@ -399,7 +399,7 @@ void check_reply(struct world *w, const struct call *call, const struct result *
 	if (r->outcome == OUT_OK && call->kind == OP_LOCK)
 		check_granted(w, call, r);
 	else if (r->outcome == OUT_OK && names_lock && r->token < call->seen_top &&
-		 !w->tokens_exempt)
+		 call->seen_top > w->forgotten.n)
 		violation(w, RUN_UNSAFE,
 			"old lock: kind %u of key %u done to token %" PRIu64 ", but %" PRIu64
 			" was granted before it began",

@@ -3,7 +3,7 @@
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--exclude', '*'], fallback: 'unknown',
     input: 'commit.h.in', output: 'commit.h')
 sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
-    'linear.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
+    'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
     'sim.c', 'spaced.c', 'trace.c', 'upgrades.c', 'world.c')
 node_files = ['membership/members.c', 'membership/members_change.c', 'membership/members_plan.c', 'node/restart.c']
 node_sources = []
@@ -65,6 +65,9 @@ endif
 # Rules that are broken are missed, and so are clocks that go wrong beyond their bound.
 test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--few=' + sim_mutants.full_path()],
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
+# The judge of histories rejects those that break a promise.
+test('sim_linear', executable('test_linear', 'test_linear.c', 'linear.c', 'linear_steps.c', c_args: broken_args,
+    dependencies: [cmocka, base_dep], include_directories: inc), suite: 'sim')
 subdir('unit')
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
@@ -72,7 +75,7 @@ place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'p
     'place/main.c', 'place/names.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
     'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
-    'linear.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
+    'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
     'trace.c', 'upgrades.c', 'world.c')
 # Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.
 small_headers = meson.current_build_dir() / 'small'

@@ -202,14 +202,14 @@ static void report(const struct options *o)
 		     " clean starts, %" PRIu64 " with leases, %" PRIu64 " short waits, %" PRIu64
 		     " syncs, %" PRIu64 " fallbacks, %" PRIu64 " shadows, %" PRIu64
 		     " healed, %" PRIu64 " lost, %" PRIu64 " too old, %" PRIu64
-		     " linear ops (%" PRIu64 " states, %" PRIu64 " given up), %" PRIu64
-		     " runs with %" PRIu64 " changes, %" PRIu64 " SETNODES done, %" PRIu64
-		     " failed, %" PRIu64 " of another epoch, trace %016" PRIx64 "\n",
+		     " linear ops (%" PRIu64 " states), %" PRIu64 " runs with %" PRIu64
+		     " changes, %" PRIu64 " SETNODES done, %" PRIu64 " failed, %" PRIu64
+		     " of another epoch, trace %016" PRIx64 "\n",
 		s->runs, o->seed, s->events, s->sim_ns / SEC, s->answers, s->grants,
 		s->leases_judged, s->crashes, s->stops, s->clean_starts, s->kept, s->short_waits,
 		s->syncs, s->fallbacks, s->shadows, s->healed, s->lost, s->dropped_old,
-		s->linear_ops, s->linear_states, s->linear_given_up, s->churned, s->changes,
-		s->sets_done, s->sets_failed, s->other_epoch, world.hash);
+		s->linear_ops, s->linear_states, s->churned, s->changes, s->sets_done,
+		s->sets_failed, s->other_epoch, world.hash);
 	if (o->observers)
 		(void)printf("observers were told of %" PRIu64 " events\n", s->observed);
 }

@@ -247,7 +247,7 @@ struct fingerprint fingerprint_take(struct world *w, uint64_t salt)
 			print_process(&p, w, &w->node[id]);
 	}
 	print_word(&p, w->abstained);
-	print_word(&p, w->tokens_exempt);
+	PRINT(&p, w->forgotten);
 	for (uint64_t epoch = 1; epoch <= w->top_epoch; epoch++)
 		PRINT_FIELDS(&p, &w->epoch[epoch], epoch, departed);
 	for (unsigned k = 0; k < w->keys; k++)

@@ -1,0 +1,161 @@
+/* Histories that break a promise, each beside one that differs in one point and keeps it. */
+#include "sim.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static struct world world;
+
+void violation(struct world *w, enum verdict_of_run what, const char *format, ...)
+{
+	(void)format;
+	w->verdict = what;
+}
+
+_Noreturn void check_fail(const char *condition, const char *file, int line)
+{
+	(void)fprintf(stderr, "%s:%d: %s\n", file, line, condition);
+	abort();
+}
+
+uint32_t client_first_value(uint32_t value)
+{
+	return value;
+}
+
+/* Each operation follows the one before, and all leases outlast the history. */
+static struct record *op(uint8_t kind, uint32_t value, uint8_t outcome, uint64_t token)
+{
+	struct record *r = &world.history.record[world.history.records++];
+	world.now += 2 * MS;
+	*r = (struct record){.kind = kind,
+		.value = value,
+		.outcome = outcome,
+		.token = token,
+		.done = true,
+		.optional = outcome == OUT_UNKNOWN,
+		.begin = world.now - MS,
+		.end = world.now,
+		.until = world.now + SEC};
+	return r;
+}
+
+static void with_token(struct record *r, uint64_t token)
+{
+	r->has_token = true;
+	r->asked_token = token;
+}
+
+static void two_holders_after_unknown_releases(bool bad)
+{
+	for (uint32_t i = 1; i <= 12; i++) {
+		op(OP_LOCK, i, OUT_OK, i)->until = 0;
+		op(OP_RELEASE, i, OUT_UNKNOWN, 0);
+	}
+	op(OP_LOCK, 20, OUT_OK, 20);
+	op(OP_LOCK, 21, bad ? OUT_OK : OUT_HELD, 21);
+}
+
+static void wrong_token(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	with_token(op(OP_RELEASE, 1, OUT_OK, 10), bad ? 9 : 10);
+}
+
+static void unknown_with_wrong_token(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	with_token(op(OP_RELEASE, 1, OUT_UNKNOWN, 0), bad ? 9 : 10);
+	op(OP_LOCK, 2, OUT_OK, 20);
+}
+
+static void holder_denied(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	op(OP_RELEASE, bad ? 1 : 2, OUT_NOTOWNER, 0);
+}
+
+static void quick_release_finds_no_lock(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	op(OP_RELEASE, 1, OUT_NOTFOUND, 0)->end += bad ? 7 * MS : 9 * MS;
+}
+
+static void release_of_no_lock(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 5)->until = 0;
+	op(OP_LOCK, 2, OUT_OK, 10);
+	op(OP_RELEASE, bad ? 2 : 1, OUT_OK, 5);
+	op(OP_READ_QUORUM, 2, OUT_OK, 10);
+}
+
+static void invented_value(bool bad)
+{
+	world.shard_level = true;
+	op(OP_LOCK, 1, OUT_UNKNOWN, 0);
+	op(OP_READ_QUORUM, bad ? 2 : 1, OUT_OK, 10);
+}
+
+static void token_falls_before_the_loss(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10)->until = 0;
+	world.forgotten.n = 10;
+	world.forgotten.since = bad ? SEC : world.now;
+	op(OP_LOCK, 2, OUT_OK, 5);
+}
+
+static void token_falls_from_above_the_lost_ceiling(bool bad)
+{
+	world.forgotten.n = bad ? 9 : 10;
+	op(OP_LOCK, 1, OUT_OK, 10)->until = 0;
+	op(OP_LOCK, 2, OUT_OK, 5);
+}
+
+static void refused_shorten(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	op(OP_EXTEND, 1, bad ? OUT_NOTREADY : OUT_UNKNOWN, 0)->exact = true;
+	op(OP_LOCK, 2, OUT_OK, 20);
+}
+
+struct twins {
+	void (*make)(bool bad);
+};
+
+static void only_the_bad_one_is_rejected(void **state)
+{
+	const struct twins *twins = *state;
+	for (int bad = 0; bad <= 1; bad++) {
+		memset(&world, 0, sizeof world);
+		world.keys = 1;
+		world.next_value = 100;
+		world.node[1].cfg.max_lease_ms = 1000;
+		twins->make(bad);
+		linear_check(&world);
+		assert_int_equal(world.verdict, bad ? RUN_UNSAFE : RUN_OK);
+	}
+}
+
+#define TWINS(make)                                                                                \
+	((struct CMUnitTest){                                                                      \
+		#make, only_the_bad_one_is_rejected, NULL, NULL, &(struct twins){make}})
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TWINS(two_holders_after_unknown_releases),
+		TWINS(wrong_token),
+		TWINS(unknown_with_wrong_token),
+		TWINS(holder_denied),
+		TWINS(quick_release_finds_no_lock),
+		TWINS(release_of_no_lock),
+		TWINS(invented_value),
+		TWINS(token_falls_before_the_loss),
+		TWINS(token_falls_from_above_the_lost_ceiling),
+		TWINS(refused_shorten),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
