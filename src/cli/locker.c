@@ -235,6 +235,8 @@ static int run_command(const struct options *o, const struct command *command, i
 	if (n > 0 && strcmp(command->name, "nodes") == 0 && strcmp(words[0], "set") == 0)
 		return max_lease_meant(n - 1, words + 1) ? max_lease_run(o, n - 1, words + 1)
 							 : change_run(o, n - 1, words + 1);
+	if (n > 0 && strcmp(command->name, "nodes") == 0 && strcmp(words[0], "check") == 0)
+		return nodes_check_program(o, n - 1, words + 1);
 	if (request_build(&request, command, (size_t)n, words, why, sizeof why) < 0)
 		return usage_error(why);
 	return run(o, &request);

@@ -26,5 +26,7 @@ int acl_program(const struct options *o, int n, char **words);
 int password_program(const struct options *o, int n, char **words);
 /* A secret for the nodes of a cluster. */
 int secret_program(const struct options *o, int n, char **words);
+/* May one master stop now? */
+int nodes_check_program(const struct options *o, int n, char **words);
 /* All nodes of --node, again and again: how they are and what they have to do. */
 int top_program(const struct options *o, int n, char **words);

@@ -131,7 +131,8 @@ const struct command commands[] = {
 		.verb = "NODES",
 		.repeat = LOCKER_REPEAT_READ,
 		.usage = "[set --masters ID,... [--replicas ID,...] [--yes]]\n"
-			 "                [set --max-lease TIME [--yes]]",
+			 "                [set --max-lease TIME [--yes]]\n"
+			 "                [check [--wait TIME]]",
 		.help = "Epoch, quorum, and a table of the nodes: role, state, the epoch that each "
 			"acts "
 			"by,\n"
@@ -148,7 +149,10 @@ const struct command commands[] = {
 			"already (lockerd --id N --join HOST:PORT). Ended before its time for "
 			"whatever\n"
 			"reason: the same command again goes on where it was.\n"
-			"--max-lease: allow longer leases, for the life of the cluster."},
+			"--max-lease: allow longer leases, for the life of the cluster.\n"
+			"check: may one master stop now? --node has to name all masters.\n"
+			"Exit status 0: it may; 3: not yet, also after --wait;\n"
+			"1: the quorum needs every master."},
 	{.name = "stats",
 		.verb = "STATS",
 		.repeat = LOCKER_REPEAT_READ,

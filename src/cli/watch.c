@@ -47,6 +47,8 @@ static bool take_stats(struct told *t, const struct resp_value *reply)
 	t->promises = gauge(reply, "promises");
 	t->waiters = gauge(reply, "waiters");
 	t->clients = gauge(reply, "connected_clients");
+	t->comparing = gauge(reply, "comparing");
+	t->lacking_ms = gauge(reply, "lacking_ms");
 	t->now = (struct counters){.at_ns = instant_now().boot_ns,
 		.commands = gauge(reply, "total_commands_processed"),
 		.granted = gauge(reply, "granted"),

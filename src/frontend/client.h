@@ -623,8 +623,9 @@ struct tally {
 	uint64_t killed;
 	uint64_t cursor;
 	uint32_t keys;
-	bool no_copy; /* some shard does not vote, nor copies all: no local answers */
-	bool failed;  /* out of memory */
+	bool no_copy;   /* some shard does not vote, nor copies all: no local answers */
+	bool comparing; /* some shard has to look for locks that it may have missed */
+	bool failed;    /* out of memory */
 	uint16_t n_peers;
 	struct tally_peer peers[TALLY_PEERS_MAX]; /* members, and who else is linked */
 };

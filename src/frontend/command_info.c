@@ -357,6 +357,8 @@ static unsigned node_gauges(
 		{"acl_access_denied_cmd", (int64_t)t->denied[DENIED_COMMAND]},
 		{"acl_access_denied_key", (int64_t)t->denied[DENIED_KEY]},
 		counter_gauge("state_file_errors", s->cfg.state_file_errors),
+		{"comparing", t->comparing && membership_role(m, cfg->self) == ROLE_MASTER},
+		counter_gauge("lacking_ms", s->cfg.lacking_ms),
 	};
 	_Static_assert(
 		sizeof all / sizeof all[0] + TLS_GAUGES_MAX <= GAUGES_MAX, "the caller's array");

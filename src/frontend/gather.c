@@ -55,6 +55,7 @@ static void tally_peer(const struct shard *s, struct tally *t, uint8_t node)
 		return;
 	struct tally_peer *peer = &t->peers[t->n_peers];
 	peers_info(s, node, &peer->info);
+	t->comparing |= peer->info.missed;
 	/* Who is no member is shown while it is there. */
 	/* One that has joined is known to the control thread when it has said its epoch. */
 	if (membership_role(&s->cfg.members, node) == ROLE_NONE &&
@@ -150,6 +151,7 @@ static void answer(struct shard *s, const struct ask *ask, struct tally *t, stru
 	shard_age_copy(s);
 	engine_stats(s->engine, &t->stats);
 	t->no_copy = no_copy(s, &t->stats);
+	t->comparing = t->stats.healing || t->stats.mended_epoch != s->cfg.members.masters_epoch;
 	switch (ask->question) {
 	case ASK_INFO:
 	case ASK_NODES:
@@ -194,7 +196,6 @@ static void add_stats(struct engine_stats *to, const struct engine_stats *from)
 	to->log_gaps += from->log_gaps;
 	to->copied += from->copied;
 	to->snapshots += from->snapshots;
-	to->healing |= from->healing;
 	to->leases += from->leases;
 	to->promises += from->promises;
 	to->waiters += from->waiters;
@@ -309,6 +310,7 @@ static void gather_add(struct gather *g, const struct tally *t)
 	g->tally.killed += t->killed;
 	g->tally.cursor = t->cursor;
 	g->tally.keys += t->keys;
+	g->tally.comparing |= t->comparing;
 	g->tally.no_copy |= t->no_copy;
 	g->tally.failed |= t->failed;
 	for (unsigned i = 0; i < t->n_peers; i++)

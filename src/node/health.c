@@ -24,8 +24,22 @@ static uint16_t left_s(const struct mail_status *told, const struct clocks *now)
 	return told->vote_mclk == 0 || s >= UNKNOWN_S ? UNKNOWN_S : (uint16_t)s;
 }
 
+static void note_lacking(struct node *n, const struct clocks *now)
+{
+	struct lacking *l = &n->lacking;
+	uint64_t refusals = n->limits[LIMIT_LEASES].hits + n->limits[LIMIT_MEMORY].hits +
+			    atomic_load_explicit(&n->state_file_errors, memory_order_relaxed);
+	if (refusals != l->refusals)
+		l->until_mclk = now->mclk + engine_quarantine_ns(n->cfg.max_lease_ms,
+						    n->cfg.attempt_ms, n->cfg.drift_ppm);
+	l->refusals = refusals;
+	uint64_t left_ms = l->until_mclk > now->mclk ? (l->until_mclk - now->mclk) / MS : 0;
+	atomic_store_explicit(&l->left_ms, left_ms, memory_order_relaxed);
+}
+
 void health_note(struct node *n, const struct clocks *now)
 {
+	note_lacking(n, now);
 	const struct mail_status *told = &n->status_told;
 	struct health h = {.status = n->self.status,
 		.masters = n->self.config.n_masters,

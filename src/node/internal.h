@@ -39,6 +39,13 @@ struct limit_watch {
 	uint64_t said_at; /* mclk; 0: it is not being hit */
 };
 
+/* A node lacks the locks that it had no room for, or no ceiling. */
+struct lacking {
+	uint64_t refusals;   /* seen so far */
+	uint64_t until_mclk; /* then each such lock has ended, was repaired, or was refused again */
+	_Atomic uint64_t left_ms; /* until then; the shards read it */
+};
+
 /* One shard thread. What is not atomic belongs to it from its start to its end. */
 struct shard_thread {
 	struct node *node;
@@ -164,6 +171,7 @@ struct node {
 	uint64_t retry_at; /* mclk; a write of the file failed */
 	uint64_t failure_said_at;
 	_Atomic uint64_t state_file_errors; /* writes that have failed; the shards read it */
+	struct lacking lacking;
 
 	/* voting.c */
 	enum role role;                             /* in self.config */

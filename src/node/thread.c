@@ -162,6 +162,7 @@ static struct shard_config shard_config_of(struct shard_thread *t)
 		.tls_counts = c->tls_listen[0] != '\0' || config_peers_speak_tls(c) ? &n->tls_counts
 										    : NULL,
 		.state_file_errors = n->has_file ? &n->state_file_errors : NULL,
+		.lacking_ms = &n->lacking.left_ms,
 		.peer_addr = n->self.peer_addr,
 		.redlock_idempotent = c->redlock_idempotent,
 		.redis_del = c->redis_del,

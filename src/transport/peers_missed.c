@@ -50,6 +50,11 @@ static bool was_silent(const struct shard *s, const struct peer *peer)
 	       attempt_ns(s) + (uint64_t)SILENT_BEATS * HEARTBEAT_MS * PPM;
 }
 
+bool missed_is_pending(const struct shard *s, const struct peer *peer)
+{
+	return peer->missed || was_silent(s, peer);
+}
+
 /* An earlier comparison would not find what the peer grants until it hears of our epoch. */
 static bool is_back_in_epoch(const struct shard *s, const struct peer *peer)
 {

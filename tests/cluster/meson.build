@@ -37,6 +37,7 @@ foreach t : [
     ['users', 360, true],
     ['tls_nodes', 360, true, ['WhoGetsIn', 'Start'], not openssl.found()],
     ['saved_leases', 360, true],
+    ['nodes_check', 360, true],
     ['top', 360, true],
     ['looking', 360, true],
     ['leases', 360, true],

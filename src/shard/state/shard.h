@@ -83,6 +83,7 @@ struct shard_config {
 	uint32_t tls_direct_port;
 	const struct tls_counts *tls_counts;
 	const _Atomic uint64_t *state_file_errors; /* NULL: the node has no state file */
+	const _Atomic uint64_t *lacking_ms;        /* as in struct lacking; may be NULL */
 	const char *peer_addr;
 	const char *redlock_idempotent; /* prefixes of keys, with commas between; * is any; or NULL
 					 */

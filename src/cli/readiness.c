@@ -1,0 +1,148 @@
+#include "readiness.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+#include "output.h"
+
+struct verdict {
+	const struct watched *all;
+	const struct told *latest; /* of the node with the highest epoch */
+	char *text;
+	size_t text_bytes;
+};
+
+__attribute__((format(printf, 2, 3))) static bool obstacle(
+	const struct verdict *v, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	(void)vsnprintf(v->text, v->text_bytes, format, args);
+	va_end(args);
+	return false;
+}
+
+static bool find_latest(struct verdict *v)
+{
+	for (const struct watch *w = v->all->v; w < v->all->v + v->all->n; w++) {
+		if (!watch_answers(w))
+			continue;
+		if (!v->latest)
+			v->latest = &w->told;
+		if (w->told.view.epoch < 0)
+			return obstacle(v, "%s refuses NODES to this user", w->address);
+		if (strcmp(w->told.cluster, v->latest->cluster) != 0)
+			return obstacle(v, "--node names two clusters, %s and %s",
+				v->latest->cluster, w->told.cluster);
+		if (w->told.view.steps > 0)
+			return obstacle(v, "the members are changing: %s", w->told.view.text);
+		if (w->told.view.epoch > v->latest->view.epoch)
+			v->latest = &w->told;
+	}
+	if (!v->latest)
+		(void)obstacle(
+			v, "no node answers; %s: %s", v->all->v[0].address, v->all->v[0].why);
+	return v->latest != NULL;
+}
+
+static const struct told *report_of(const struct watched *all, uint8_t id)
+{
+	for (unsigned i = 0; i < all->n; i++) {
+		if (watch_answers(&all->v[i]) && all->v[i].told.id == id)
+			return &all->v[i].told;
+	}
+	return NULL;
+}
+
+static bool is_missing(const struct verdict *v, uint8_t id)
+{
+	for (const struct watch *w = v->all->v; w < v->all->v + v->all->n; w++) {
+		if (!watch_answers(w))
+			return obstacle(
+				v, "master %u does not answer; %s: %s", id, w->address, w->why);
+	}
+	return obstacle(v, "master %u was not asked: name all masters in --node", id);
+}
+
+static bool votes(const struct verdict *v, const struct told *master)
+{
+	if (master->view.epoch != v->latest->view.epoch)
+		return obstacle(
+			v, "master %u has not heard of the last change of the members", master->id);
+	if (strcmp(master->state, "active") != 0)
+		return obstacle(v, "master %u is not active yet: %s", master->id, master->state);
+	return true;
+}
+
+static bool hears_the_others(const struct verdict *v, const struct told *master)
+{
+	for (unsigned i = 0; i < master->view.n_masters; i++) {
+		uint8_t id = master->view.masters[i];
+		const struct node_view *other = cluster_view_find(&master->view, id);
+
+		if (!other || strcmp(other->state, "active") != 0)
+			return obstacle(v, "master %u sees master %u as %s: look at their logs",
+				master->id, id, other ? other->state : "down");
+	}
+	return true;
+}
+
+static bool has_the_locks(const struct verdict *v, const struct told *master)
+{
+	char left[DURATION_TEXT_BYTES];
+
+	if (master->lacking_ms > 0) {
+		duration_text(left, master->lacking_ms);
+		return obstacle(v,
+			"master %u may lack locks for %s more: it had no room, or could not write "
+			"its state file. See its log, and restart no other master",
+			master->id, left);
+	}
+	if (master->comparing > 0)
+		return obstacle(v, "master %u looks for locks that it may have missed", master->id);
+	return true;
+}
+
+static bool each_master(
+	const struct verdict *v, bool (*holds)(const struct verdict *, const struct told *))
+{
+	const struct cluster_view *view = &v->latest->view;
+
+	for (unsigned i = 0; i < view->n_masters; i++) {
+		const struct told *master = report_of(v->all, view->masters[i]);
+
+		if (!master)
+			return is_missing(v, view->masters[i]);
+		if (!holds(v, master))
+			return false;
+	}
+	return true;
+}
+
+static bool reports_its_locks(const struct verdict *v, const struct told *master)
+{
+	return master->comparing >= 0;
+}
+
+enum status readiness_of(const struct watched *all, char *ret_text, size_t text_bytes)
+{
+	struct verdict v = {.all = all, .text = ret_text, .text_bytes = text_bytes};
+
+	if (!find_latest(&v))
+		return v.latest ? STATUS_UNSURE : STATUS_UNREACHABLE;
+	unsigned masters = v.latest->view.n_masters;
+	if (masters <= v.latest->view.quorum) {
+		(void)obstacle(&v, "the quorum needs every master: it takes three to spare one");
+		return STATUS_REFUSED;
+	}
+	if (!each_master(&v, votes) || !each_master(&v, hears_the_others) ||
+		!each_master(&v, has_the_locks))
+		return STATUS_UNSURE;
+	(void)snprintf(ret_text, text_bytes,
+		"one master may stop: all %u vote and hear each other%s", masters,
+		each_master(&v, reports_its_locks)
+			? ", and none reports missing locks"
+			: "; those of an earlier release cannot report missing locks");
+	return STATUS_DONE;
+}

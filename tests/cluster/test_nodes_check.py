@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""`locker nodes check`: may the next master stop?
+
+The danger: a master is `active` and lacks locks. The operator stops another one, and their holders cannot extend them.
+"""
+import json
+import subprocess
+
+from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, eventually, free_address, main
+from networks import ProxiedCluster
+
+DONE, REFUSED, USAGE, NOT_NOW, UNREACHABLE = range(5)
+KEYS = [f"k{i}" for i in range(50)]
+TO_AND_FROM_3 = [(1, 3), (3, 1), (2, 3), (3, 2)]
+
+
+def check(nodes: str, *words: str) -> tuple[int, str]:
+    done = subprocess.run([LOCKER_CLI, "--node", nodes, "nodes", "check", *words], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=100, check=False)
+    return done.returncode, done.stdout
+
+
+class NodesCheck(TestCase):
+    def says(self, expected: int, part: str, nodes: str, *words: str) -> None:
+        status, text = check(nodes, *words)
+        self.assertIn(part, text)
+        self.assertEqual(status, expected)
+
+    def agrees(self, cluster: Cluster) -> None:
+        self.says(DONE, "none reports missing locks", cluster.addresses(), "--wait", "1m")
+
+    def objects(self, cluster: Cluster, part: str) -> None:
+        status, _ = eventually(lambda: part in (said := check(cluster.addresses()))[1] and said, part, pause=0.3)
+        self.assertEqual(status, NOT_NOW)
+
+    def all_keys(self, cluster: Cluster, verb: str, lease_ms: int = 60000) -> None:
+        with cluster[1].client() as holder:
+            for reply in holder.pipeline([(verb, key, "holder", lease_ms) for key in KEYS]):
+                self.granted(reply)
+
+    def test_it_waits_for_the_repair_after_a_partition(self) -> None:
+        with ProxiedCluster(3, threads=2, **PATIENT) as cluster:
+            cluster.start()
+            self.agrees(cluster)
+            # A second comparison begins some seconds late.
+            cluster.reset(TO_AND_FROM_3)
+            eventually(lambda: cluster[3].log().count("may have lost messages") >= 4, "a first comparison")
+            cluster.cut(TO_AND_FROM_3, "drop")
+            self.all_keys(cluster, "LOCK")
+            cluster.reset(TO_AND_FROM_3)
+            self.objects(cluster, "master 1 sees master 3 as down")
+            cluster.heal()
+            cluster.reset(TO_AND_FROM_3)
+            self.agrees(cluster)
+            cluster[2].kill()
+            self.all_keys(cluster, "EXTEND")
+            self.says(NOT_NOW, "master 2 does not answer", cluster.addresses())
+
+    def test_a_master_without_room_counts_again_when_those_leases_are_over(self) -> None:
+        with Cluster(3, start=False, max_lease=3000, **PATIENT) as cluster:
+            cluster[3].options["max_leases"] = 10
+            cluster.start()
+            self.all_keys(cluster, "LOCK", 1000)
+            self.objects(cluster, "master 3 may lack locks")
+            self.agrees(cluster)
+
+    def test_a_master_that_cannot_write_its_file(self) -> None:
+        with Cluster(3) as cluster:
+            self.agrees(cluster)
+            self.says(NOT_NOW, "master 2 was not asked", cluster[1].address)
+            cluster[3].break_disk()
+            with cluster[1].client() as client, cluster[3].client() as third:
+                client.send("SETNODES", "MAXLEASE", 7200000)
+                eventually(lambda: b"lacking_ms:0" not in third.cmd("INFO"), "it is reported")
+            self.assertEqual(check(cluster.addresses())[0], NOT_NOW)
+            cluster[3].mend_disk()
+            self.objects(cluster, "master 3 may lack locks")
+
+    def test_no_master_to_spare_no_node_and_wrong_words(self) -> None:
+        with Cluster(2) as cluster:
+            self.says(REFUSED, "it takes three", cluster.addresses(), "--wait=1h")
+            self.assertEqual(json.loads(check(cluster.addresses(), "--json")[1])["outcome"], "refused")
+        self.says(UNREACHABLE, "no node answers", free_address())
+        self.says(USAGE, "--wait TIME", free_address(), "--wait", "soon")
+
+
+if __name__ == "__main__":
+    main()
