@@ -24,6 +24,7 @@ enum run echo_command(struct request *rq)
 enum run quit_command(struct request *rq)
 {
 	resp_simple(rq->out, "OK");
+	rq->conn->said_quit = true;
 	return RUN_CLOSE;
 }
 

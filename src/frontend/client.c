@@ -182,12 +182,16 @@ size_t client_unsent_bytes(const struct client_conn *conn)
 
 void client_progress(struct shard *s, struct client_conn *conn)
 {
-	if (conn->quit && pending_empty(conn))
-		client_drop(s, conn, true);
-	else if (conn->blocked == BLOCK_CALL)
+	if (conn->quit && pending_empty(conn)) {
+		if (conn->said_quit)
+			client_close_when_sent(s, conn);
+		else
+			client_drop(s, conn, true);
+	} else if (conn->blocked == BLOCK_CALL) {
 		client_block(s, conn, BLOCK_TURN);
-	else if (conn->ending)
+	} else if (conn->ending) {
 		client_settle(s, conn);
+	}
 }
 
 /* ---- input ---- */
@@ -466,8 +470,10 @@ static void close_strangers(struct shard *s)
 	}
 }
 
-static bool has_read_out(const struct shard *s, const struct client_conn *conn)
+bool client_has_read_out(const struct shard *s, const struct client_conn *conn)
 {
+	if (conn->finished)
+		return client_unsent_bytes(conn) == 0 || !client_may_read_slowly(s, conn);
 	return client_unsent_bytes(conn) <= s->cfg.output_soft_bytes / 2;
 }
 
@@ -478,7 +484,11 @@ static void wake_read_outs(struct shard *s)
 	for (struct list *at = slow->next; at != slow; at = next) {
 		next = at->next;
 		struct client_conn *conn = container_of(at, struct client_conn, waiting);
-		if (has_read_out(s, conn))
+		if (!client_has_read_out(s, conn))
+			continue;
+		if (conn->finished)
+			client_drop(s, conn, true);
+		else
 			client_block(s, conn, BLOCK_TURN);
 	}
 }
@@ -523,7 +533,7 @@ uint64_t clients_wait_ns(const struct shard *s)
 		return 0;
 	/* With epoll the output leaves at the end of a turn, and no event follows. */
 	for (const struct list *at = c->slow.next; at != &c->slow; at = at->next)
-		if (has_read_out(s, container_of(at, const struct client_conn, waiting)))
+		if (client_has_read_out(s, container_of(at, const struct client_conn, waiting)))
 			return 0;
 	(void)login_overdue(s, &wait);
 	if (list_empty(&c->partial))

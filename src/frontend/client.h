@@ -116,14 +116,16 @@ struct client_conn {
 	struct link *link;
 	enum block blocked;
 	bool resp3;
-	bool closing; /* the env was told; nothing is written any more */
-	bool quit;    /* close once the last reply is in the output; parse no more */
-	bool barrier; /* an unfinished command holds up all others */
-	bool ending;  /* no more input comes: close once what was received is done and answered */
-	bool killed;  /* the node has ended its input */
-	bool feeding; /* inside client_data() */
-	bool resumed; /* its next input is what was kept */
-	uint8_t look; /* enum look */
+	bool closing;   /* the env was told; nothing is written any more */
+	bool quit;      /* close once the last reply is in the output; parse no more */
+	bool said_quit; /* and that is the client's own wish */
+	bool finished;  /* on clients.slow: close once its output is sent */
+	bool barrier;   /* an unfinished command holds up all others */
+	bool ending;    /* no more input comes: close once what was received is done and answered */
+	bool killed;    /* the node has ended its input */
+	bool feeding;   /* inside client_data() */
+	bool resumed;   /* its next input is what was kept */
+	uint8_t look;   /* enum look */
 	struct result looked;
 	uint8_t looked_digest[SHA256_BYTES]; /* of its value */
 	/* Reply slots: [head, tail), numbers grow for ever, capacity is a power of two. */
@@ -232,6 +234,7 @@ struct clients {
 	uint64_t commands, connections, probes, closed_slow;
 	uint64_t http_said_mclk; /* 0: never */
 	uint64_t drain_mclk;     /* the node stops since then */
+	bool drain_again;        /* the last clients_drain() has left connections */
 	struct call **chunks;
 	uint32_t n_chunks, chunks_max, calls_used, calls_max, free_call, next_call;
 	uint32_t observers;     /* of the calls */
@@ -314,6 +317,8 @@ size_t client_unsent_bytes(const struct client_conn *conn);
 void client_describe(const struct shard *s, const struct client_conn *conn, struct buf *b);
 
 /* ---- endings.c ---- */
+/* The client has ended the connection, and all its answers are in the output. */
+void client_close_when_sent(struct shard *s, struct client_conn *conn);
 /* Close a connection that is ending if all its work is done. */
 void client_settle(struct shard *s, struct client_conn *conn);
 /* Take no more input, finish, close. The second time: close now. */
@@ -330,6 +335,9 @@ static inline bool client_may_read_slowly(const struct shard *s, const struct cl
 {
 	return !s->draining && !conn->killed && !conn->link->unheard;
 }
+
+/* Of a connection on clients.slow: it waits for its client no longer. */
+bool client_has_read_out(const struct shard *s, const struct client_conn *conn);
 
 /* ---- presence.c ---- */
 /* Answer this grant in presence_work(), or when the client's machine is heard. False: out of

@@ -107,10 +107,29 @@ static bool has_work(const struct client_conn *conn)
 	       !pending_empty(conn) || conn->look == LOOK_ASKED || !list_empty(&conn->in_line);
 }
 
+/* A socket that has taken all before it seldom lacks room for so much. */
+enum { ONE_SEND_BYTES = 4096 };
+
+/* The env sends for a second at most after a close, however well the client reads. */
+void client_close_when_sent(struct shard *s, struct client_conn *conn)
+{
+	if (conn->closing)
+		return;
+	conn->finished = true;
+	bool one_send = conn->link->in_flight_bytes == 0 && conn->link->out.len <= ONE_SEND_BYTES;
+	bool stranger = !list_empty(&conn->stranger), observes = !list_empty(&conn->observing);
+	if (one_send || stranger || observes || client_has_read_out(s, conn)) {
+		client_drop(s, conn, true);
+		return;
+	}
+	list_remove(&conn->waiting);
+	list_add_tail(&s->clients->slow, &conn->waiting);
+}
+
 void client_settle(struct shard *s, struct client_conn *conn)
 {
 	if (conn->ending && !conn->closing && !has_work(conn))
-		client_drop(s, conn, true);
+		client_close_when_sent(s, conn);
 }
 
 static void finish(struct shard *s, struct client_conn *conn)
@@ -178,10 +197,11 @@ bool clients_drain(struct shard *s)
 		if (!conn->closing)
 			drain_one(s, conn);
 	}
-	return list_empty(&c->conns);
+	c->drain_again = !list_empty(&c->conns);
+	return !c->drain_again;
 }
 
 uint64_t clients_drain_wait_ns(const struct shard *s)
 {
-	return s->draining && !list_empty(&s->clients->conns) ? DRAIN_LOOK_MS * MS : UINT64_MAX;
+	return s->clients->drain_again ? DRAIN_LOOK_MS * MS : UINT64_MAX;
 }

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "base/check.h"
+#include "base/log.h"
 
 /* One send must fit an int: its result is one. */
 enum { SEND_MAX_BYTES = 1 << 30 };
@@ -29,6 +30,9 @@ static void keep(struct io *io, struct conn *c, const uint8_t *p, size_t n)
 	}
 	size_t kept = conn_kept(c) + n;
 	bool crowded = io->kept_bytes + n > KEPT_TOTAL_MAX_BYTES && kept > conn_input_max(io, c);
+	if (crowded)
+		log_warn("%s closed: this thread keeps %d MiB of input that has to wait",
+			c->link.addr, KEPT_TOTAL_MAX_BYTES >> 20);
 	if (crowded || buf_append(&c->input, p, n) != 0) {
 		conn_close(io, c, true);
 		return;

@@ -72,6 +72,25 @@ class Endings(TestCase):
                 self.assertEqual(client.read(), b"PONG")
                 self.assertTrue(client.at_end())
 
+    def test_a_late_reader_gets_the_answers_before_its_end(self) -> None:
+        """Danger: the node closes after the last command, and cuts off what has not left a second later."""
+        text, count = b"x" * 4000, 400
+        with self.node.client() as half_closed, self.node.client() as quitting, self.node.client() as killed:
+            victim = killed.cmd("CLIENT", "ID")
+            for client in half_closed, quitting, killed:
+                client.send_raw(encode("ECHO", text) * count)
+            half_closed.sock.shutdown(socket.SHUT_WR)
+            killed.sock.shutdown(socket.SHUT_WR)
+            quitting.send("QUIT")
+            time.sleep(1.5)
+            for client, last in (half_closed, []), (quitting, [b"OK"]):
+                for answer in [text] * count + last:
+                    self.assertEqual(client.read(), answer)
+                self.assertTrue(client.at_end())
+            with self.node.client() as admin:
+                admin.cmd("CLIENT", "KILL", "ID", victim)
+                eventually(lambda: b"id=%d " % victim not in admin.cmd("CLIENT", "LIST"), "it is closed", timeout=10)
+
     def test_half_closed_client_does_not_wait(self):
         with self.node.client() as holder, self.node.client() as client:
             self.assertIsInstance(holder.cmd("LOCK", "busy", "holder", 60000), list)

@@ -460,7 +460,10 @@ static void test_ending_node_hears_last_words(void **state)
 	complete(key, granted);
 	assert_true(x->close_wanted);
 	turn();
+	/* The last one has gone since the last look: the shard must not sleep through that. */
+	assert_true(clients_drain_wait_ns(&w.sh[0]) < UINT64_MAX);
 	assert_true(clients_drain(&w.sh[0]));
+	assert_true(clients_drain_wait_ns(&w.sh[0]) == UINT64_MAX);
 }
 
 static void test_ending_node_waits_a_bounded_time(void **state)
