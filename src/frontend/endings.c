@@ -122,6 +122,7 @@ void client_close_when_sent(struct shard *s, struct client_conn *conn)
 		client_drop(s, conn, true);
 		return;
 	}
+	list_remove(&conn->partial);
 	list_remove(&conn->waiting);
 	list_add_tail(&s->clients->slow, &conn->waiting);
 }

@@ -91,6 +91,18 @@ class Endings(TestCase):
                 admin.cmd("CLIENT", "KILL", "ID", victim)
                 eventually(lambda: b"id=%d " % victim not in admin.cmd("CLIENT", "LIST"), "it is closed", timeout=10)
 
+    def test_half_closed_clients_that_do_not_read_hold_up_no_reader(self) -> None:
+        """Danger: each takes a worker thread of io_uring. The last one is served when the first ones are cut off."""
+        text, count = b"x" * 4000, 400
+        clients = [self.enterContext(self.node.client()) for _ in range(8)]
+        for client in clients:
+            client.send_raw(encode("ECHO", text) * count)
+            client.sock.shutdown(socket.SHUT_WR)
+            time.sleep(0.05)
+        for client in reversed(clients):
+            for _ in range(count):
+                self.assertEqual(client.read(), text)
+
     def test_half_closed_client_does_not_wait(self):
         with self.node.client() as holder, self.node.client() as client:
             self.assertIsInstance(holder.cmd("LOCK", "busy", "holder", 60000), list)
