@@ -120,7 +120,7 @@ static uint64_t last_of_token(const struct world *w, const struct record *r)
 static void add_maybe_release(const struct world *w, const struct record *r)
 {
 	uint64_t lease_ns =
-		w->node[1].cfg.max_lease_ms * MS * 4 / 3 + 4 * w->node[1].cfg.attempt_ms * MS;
+		w->node[1].cfg.max_lease_ms * MS * 4 / 3 + 4 * MS * w->node[1].cfg.attempt_ms;
 	struct step *p = step_add(STEP_MAYBE_RELEASE, r);
 	/* The coordinator goes on when its client has hung up. */
 	if (r->lost)
@@ -226,7 +226,7 @@ static void add_ghosts(const struct world *w, unsigned k)
 	static struct instance locked[4 * HISTORY_MAX], named[4 * HISTORY_MAX];
 	/* A message that asks for a vote lives for T_msg = T_att on the receiver's clock, which NTP
 	 * may slew; votes after that are none. */
-	uint64_t ghost_ns = 2 * w->node[1].cfg.attempt_ms * MS + 50 * MS;
+	uint64_t ghost_ns = 2 * MS * w->node[1].cfg.attempt_ms + 50 * MS;
 	uint32_t n_locked = 0, n_named = 0, end = n_steps;
 	for (uint32_t i = 0; i < end; i++) {
 		const struct step *p = &steps[i];
