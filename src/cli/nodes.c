@@ -35,6 +35,7 @@ static void take_node(struct cluster_view *c, const struct resp_value *v)
 	field_text(v, "version", n->version, sizeof n->version);
 	n->links = field_int(v, "links", 0);
 	n->tls = field_int(v, "tls", 0);
+	n->missed = field_int(v, "missed", 0) != 0;
 	n->epoch = field_int(v, "epoch", 0);
 	n->slots_in_sync = field_int(v, "slots-in-sync", -1);
 	n->lag_ms = field_int(v, "lag-ms", -1);

@@ -15,6 +15,7 @@ struct node_view {
 	char address[96];
 	char version[24];
 	int64_t links, tls;    /* connections; of them, those that speak TLS */
+	bool missed;           /* its messages were lost, or came too late */
 	int64_t epoch;         /* that it acts by; 0 or less: not known */
 	int64_t slots_in_sync; /* -1: not told */
 	int64_t lag_ms;        /* of a replica's copy; -1: none */

@@ -8,7 +8,7 @@
 #include "readiness.h"
 #include "request.h"
 
-enum { PAUSE_MS = 200, PROGRESS_MS = 5000 };
+enum { PAUSE_MS = 200, FRESH_MS = 1000, PROGRESS_MS = 5000 };
 
 static enum status look(struct watched *all, int64_t patience_ms, char *ret_text, size_t text_bytes)
 {
@@ -21,6 +21,19 @@ static enum status look(struct watched *all, int64_t patience_ms, char *ret_text
 	watch_lock(all);
 	enum status status = readiness_of(all, ret_text, text_bytes);
 	watch_unlock(all);
+	return status;
+}
+
+/* While a look waits for a node that hangs, the answers of the others grow old. A short look
+ * has to confirm them. */
+static enum status look_afresh(
+	struct watched *all, int64_t patience_ms, char *ret_text, size_t text_bytes)
+{
+	struct instant since = instant_now();
+	enum status status = look(all, patience_ms, ret_text, text_bytes);
+
+	if (status == STATUS_DONE && elapsed_ns(since) / NS_PER_MS > FRESH_MS)
+		return look(all, FRESH_MS, ret_text, text_bytes);
 	return status;
 }
 
@@ -60,7 +73,7 @@ int nodes_check_program(const struct options *o, int n, char **words)
 		return report_failure(
 			o, STATUS_UNSURE, "error", bytes_str("out of files or threads"));
 	for (;;) {
-		status = look(&nodes, o->timeout_ms, text, sizeof text);
+		status = look_afresh(&nodes, o->timeout_ms, text, sizeof text);
 		int64_t waited_ms = elapsed_ns(since) / NS_PER_MS;
 
 		if (status == STATUS_DONE || status == STATUS_REFUSED || waited_ms >= wait_ms)

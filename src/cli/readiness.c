@@ -99,6 +99,13 @@ static bool has_the_locks(const struct verdict *v, const struct told *master)
 			"its state file. See its log, and restart no other master",
 			master->id, left);
 	}
+	for (unsigned i = 0; i < master->view.n_nodes; i++) {
+		if (master->view.nodes[i].missed)
+			return obstacle(v,
+				"master %u may have missed messages of node %u: if that lasts, "
+				"their link is too slow",
+				master->id, master->view.nodes[i].id);
+	}
 	if (master->comparing > 0)
 		return obstacle(v, "master %u looks for locks that it may have missed", master->id);
 	return true;

@@ -581,9 +581,9 @@ void engine_stats(const struct engine *e, struct engine_stats *ret)
 	ret->synced_epoch = in_sync ? e->cfg.masters_epoch : 0;
 	bool mended = e->now.slow_ns >= e->recovery.mending_until_ns;
 	ret->mended_epoch = mended ? ret->synced_epoch : 0;
-	/* Who looks at leisure votes meanwhile. */
-	ret->healing =
-		(e->recovery.compare_wanted || e->recovery.comparing) && !e->recovery.in_background;
+	ret->comparing = e->recovery.compare_wanted || e->recovery.comparing;
+	/* A new master is active while it compares. */
+	ret->healing = ret->comparing && !e->recovery.in_background;
 	ret->shadows = e->table.n_in_doubt;
 	ret->staged = e->table.n_reported;
 	ret->resync = e->table.n_in_repair;

@@ -102,6 +102,7 @@ struct node_view {
 	uint64_t epoch, remaining_ms, links, tls;
 	int64_t lag_ms, heard_ms, since_ms; /* -1: not known, or none */
 	uint8_t id;
+	bool missed;
 };
 
 static int64_t ms_or_none(uint64_t ns)
@@ -156,6 +157,7 @@ static struct node_view view_peer(const struct shard *s, const struct tally *t, 
 	v.since_ms = ms_or_none(p->since_ns);
 	v.links = p->links;
 	v.tls = p->tls_links;
+	v.missed = p->missed;
 	if (!p->linked)
 		return v;
 	v.state = state_name(p->state);
@@ -483,7 +485,7 @@ static void field_ids(struct buf *b, const char *name, const struct member *v, u
 
 static void add_node(struct buf *b, bool resp3, const struct node_view *v)
 {
-	resp_map(b, resp3, 14);
+	resp_map(b, resp3, 15);
 	field_int(b, "id", v->id);
 	field_str(b, "role", v->role);
 	field_str(b, "state", v->state);
@@ -498,6 +500,7 @@ static void add_node(struct buf *b, bool resp3, const struct node_view *v)
 	field_int(b, "since-ms", v->since_ms);
 	field_str(b, "version", v->version);
 	field_int(b, "tls", (int64_t)v->tls);
+	field_int(b, "missed", v->missed);
 }
 
 static void add_change(const struct shard *s, bool resp3, struct buf *b)

@@ -151,7 +151,7 @@ static void answer(struct shard *s, const struct ask *ask, struct tally *t, stru
 	shard_age_copy(s);
 	engine_stats(s->engine, &t->stats);
 	t->no_copy = no_copy(s, &t->stats);
-	t->comparing = t->stats.healing || t->stats.mended_epoch != s->cfg.members.masters_epoch;
+	t->comparing = t->stats.comparing || t->stats.synced_epoch != s->cfg.members.masters_epoch;
 	switch (ask->question) {
 	case ASK_INFO:
 	case ASK_NODES:
@@ -259,6 +259,7 @@ static void add_peer_info(struct peer_info *t, const struct peer_info *f)
 		memcpy(t->version, f->version, sizeof t->version);
 	t->epoch = f->epoch > t->epoch ? f->epoch : t->epoch;
 	t->linked |= f->linked;
+	t->missed |= f->missed;
 	t->links = (uint16_t)(t->links + f->links);
 	t->tls_links = (uint16_t)(t->tls_links + f->tls_links);
 	t->frames_in += f->frames_in;

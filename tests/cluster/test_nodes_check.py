@@ -4,9 +4,11 @@
 The danger: a master is `active` and lacks locks. The operator stops another one, and their holders cannot extend them.
 """
 import json
+import socket
 import subprocess
+import time
 
-from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, eventually, free_address, main
+from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, background, eventually, free_address, main
 from networks import ProxiedCluster
 
 DONE, REFUSED, USAGE, NOT_NOW, UNREACHABLE = range(5)
@@ -55,6 +57,19 @@ class NodesCheck(TestCase):
             cluster[2].kill()
             self.all_keys(cluster, "EXTEND")
             self.says(NOT_NOW, "master 2 does not answer", cluster.addresses())
+
+    def test_an_address_that_hangs_leaves_no_old_verdict(self) -> None:
+        host, port = free_address().split(":")
+        with Cluster(3) as cluster, socket.create_server((host, int(port))) as silent:
+            self.agrees(cluster)
+            join = background(check, f"{cluster.addresses()},{host}:{port}", "--timeout", "3s")
+            silent.settimeout(60)
+            with silent.accept()[0]:
+                asked = time.monotonic()
+                time.sleep(0.3)
+                cluster[2].kill()
+                self.assertInTime(time.monotonic() - asked < 2, "the kill")
+                self.assertEqual(join()[0], NOT_NOW)
 
     def test_a_master_without_room_counts_again_when_those_leases_are_over(self) -> None:
         with Cluster(3, start=False, max_lease=3000, **PATIENT) as cluster:

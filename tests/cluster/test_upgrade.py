@@ -3,6 +3,7 @@
 released one is built from the history of this repository; where that is not there this is skipped."""
 import re
 import signal
+import subprocess
 import time
 
 import harness
@@ -60,6 +61,8 @@ class Upgrade(TestCase):
         load.begin()
         self.change(cluster, one, None, "stop")
         load.more()
+        check = [harness.LOCKER_CLI, "--node", cluster.addresses(), "nodes", "check", "--wait", "1m"]
+        self.assertIn(b"an earlier release cannot report", subprocess.check_output(check, timeout=100))
         # What the others would not understand is not begun.
         reply = self.raise_max_lease(one)
         self.assertIsInstance(reply, RespError)

@@ -27,7 +27,7 @@ static const char *shown(struct shown v)
 {
 	static char text[1024];
 	char *at = text;
-	at += sprintf(at, "*28\r\n");
+	at += sprintf(at, "*30\r\n");
 	add_number(&at, "id", v.id);
 	add_text(&at, "role", v.role);
 	add_text(&at, "state", v.state);
@@ -42,6 +42,7 @@ static const char *shown(struct shown v)
 	add_number(&at, "since-ms", v.since);
 	add_text(&at, "version", v.version ? v.version : "");
 	add_number(&at, "tls", v.tls);
+	add_number(&at, "missed", 0);
 	return text;
 }
 
@@ -389,6 +390,34 @@ static void test_client_setnodes_client_gone(void **state)
 	expect(y, "$-1\r\n");
 }
 
+static void expect_comparing(struct wire *x, const char *line)
+{
+	say(x, "INFO");
+	turns(3);
+	expect_has(x, line);
+	forget(x);
+}
+
+/* Danger: one thread lacks locks, and `locker nodes check` lets the next master stop. */
+static void test_client_any_thread_that_compares_is_reported(void **state)
+{
+	(void)state;
+	struct wire *x = dial(0);
+	w.stats[0].synced_epoch = w.sh[0].cfg.members.masters_epoch;
+	w.stats[1].synced_epoch = w.stats[0].synced_epoch + 1;
+	expect_comparing(x, "comparing:1");
+	w.stats[1].synced_epoch = w.stats[0].synced_epoch;
+	expect_comparing(x, "comparing:0");
+	w.stats[1].comparing = true; /* of a new master, which is not `healing` */
+	expect_comparing(x, "comparing:1");
+	w.stats[1].comparing = false;
+	w.peers[1][2] = (struct peer_info){.linked = true, .missed = true};
+	expect_comparing(x, "comparing:1");
+	say(x, "NODES");
+	turns(3);
+	expect_has(x, "missed\r\n:1\r\n");
+}
+
 static void test_client_setnodes_draining(void **state)
 {
 	(void)state;
@@ -420,6 +449,7 @@ int main(void)
 		TEST(test_client_setnodes_asks_the_control_thread),
 		TEST(test_client_setnodes_waits_for_earlier_commands),
 		TEST(test_client_setnodes_client_gone),
+		TEST(test_client_any_thread_that_compares_is_reported),
 		TEST(test_client_setnodes_draining),
 	};
 	return cmocka_run_group_tests_name("client_nodes", tests, NULL, NULL);

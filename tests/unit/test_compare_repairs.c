@@ -113,6 +113,20 @@ static void comparison_ends_when_the_master_is_left_alone(void **state)
 	fixture_free(f);
 }
 
+/* Danger: a new master is active while it compares, and the operator stops another one. */
+static void comparison_of_a_new_master_is_reported(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(3, 2, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_change_masters(f, &m, 3, 0);
+	assert_true(fixture_is_active(f, 3));
+	assert_true(fixture_stats(f, 3).comparing);
+	fixture_run_ms(f, 5 * (uint64_t)ATTEMPT_MS);
+	assert_false(fixture_stats(f, 3).comparing);
+	fixture_free(f);
+}
+
 /* Danger: it waits for a master that is linked and does not hear it, while others could report. */
 static void comparison_does_without_a_deaf_master(void **state)
 {
@@ -136,6 +150,7 @@ int main(void)
 		cmocka_unit_test(comparison_asks_all_again_that_could_not_report),
 		cmocka_unit_test(report_hides_no_confirm),
 		cmocka_unit_test(comparison_ends_when_the_master_is_left_alone),
+		cmocka_unit_test(comparison_of_a_new_master_is_reported),
 		cmocka_unit_test(comparison_does_without_a_deaf_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

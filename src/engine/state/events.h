@@ -257,6 +257,7 @@ struct engine_stats {
 	uint64_t log_records, log_sent, log_gaps; /* master: appended; told; asked for too late */
 	uint64_t copied, snapshots;               /* replica: entries taken in; slots begun anew */
 	bool healing;      /* looking through all slots for keys that were missed */
+	bool comparing;    /* the same, also in the background */
 	uint64_t leases;   /* confirmed live entries, probe keys left out */
 	uint64_t promises; /* unconfirmed ones */
 	uint64_t waiters;  /* LOCK WAIT, WAITFOR, WAITRELEASE */
