@@ -184,7 +184,7 @@ class Campaign:
         finally:
             if self.workers:
                 self.workers.close()
-            cluster.abandon()
+            cluster.discard()
         return self.report
 
     def start_clients(self):

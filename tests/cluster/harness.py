@@ -376,8 +376,10 @@ class Node:
 
     def kill(self):
         self.process.kill()
-        self.process.wait()
+        status = self.process.wait()
         self.process = None
+        if status not in (0, -signal.SIGKILL):  # 0: it may have been told to stop
+            self.cluster.deaths.append(f"node {self.id} had ended with {status} before it was killed")
         self.wait_ports_free()
 
     def wait_ports_free(self):
@@ -427,6 +429,7 @@ class Cluster:
         self.dir = tempfile.mkdtemp(prefix="locker-test.")
         self.options = options
         self.nodes = []
+        self.deaths = []  # sentences
         for number in range(1, n + 1):
             self.nodes.append(self.node_class(self, number))
         self.founders = list(self.nodes)
@@ -562,18 +565,32 @@ class Cluster:
                     wrong.append(f"node {node.id} ended with {status} on SIGTERM")
             except AssertionError as error:
                 wrong.append(str(error))
+        self._end(wrong + self.crashes())
+
+    def abandon(self):
+        """Kill what runs. A crash is a failure all the same."""
+        self._end(self.crashes() if self in _live else [])
+
+    def crashes(self):
+        """Sentences. A node that has refused to start has not crashed."""
+        wrong = list(self.deaths)
         for node in self.nodes:
+            if node.process is not None and (node.process.poll() or 0) < 0:
+                wrong.append(f"node {node.id} ended by itself with {node.process.returncode}")
             log = node.all_log()
             found = SANITIZER.search(log)
             if found:
                 wrong.append(f"node {node.id}:\n{log[max(0, found.start() - 200):][:6000]}")
+        return wrong
+
+    def _end(self, wrong):
         if wrong:
             self.show_logs()
-        self.abandon()
+        self.discard()
         if wrong:
             raise AssertionError("\n".join(wrong))
 
-    def abandon(self):
+    def discard(self):
         for node in self.nodes:
             if node.running():
                 node.kill()
@@ -681,4 +698,4 @@ def main():
         unittest.main(module="__main__", testRunner=unittest.TextTestRunner(verbosity=2))
     finally:
         for cluster in list(_live):
-            cluster.abandon()
+            cluster.discard()

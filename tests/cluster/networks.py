@@ -53,8 +53,8 @@ class ProxiedCluster(Cluster):
     def stats(self):
         return self.proxy.read_stats()
 
-    def abandon(self):
-        super().abandon()
+    def discard(self):
+        super().discard()
         if self.proxy:
             self.proxy.close()
             self.proxy = None

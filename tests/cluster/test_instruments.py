@@ -2,6 +2,7 @@
 """The instruments of the nemesis tests: each judge sees the errors that were planted for it and no
 others, the proxy does what it is told, schedules depend on their seed alone."""
 import random
+import signal
 import socket
 import tempfile
 import time
@@ -9,7 +10,7 @@ import time
 import judge
 import nemesis
 import proxy
-from harness import TestCase, eventually, free_address, main
+from harness import Cluster, TestCase, eventually, free_address, main
 from lockset import Resource, ResourceServer
 from networks import split
 
@@ -172,6 +173,32 @@ class Histories(TestCase):
             records = judge.load([file.name])
         self.assertEqual(records["held"], [("k", "v", 1, 0, 1, 2, "c")])
         self.assertEqual(len(records["lost"]), 1)
+
+
+class Crashes(TestCase):
+    def setUp(self):
+        self.cluster = Cluster(1, max_lease=2000, attempt_time=250)
+        self.addCleanup(self.cluster.abandon)
+        self.node = self.cluster[1]
+
+    def crash(self):
+        self.node.send_signal(signal.SIGSEGV)
+        self.node.process.wait(30)
+
+    def test_before_a_kill(self):
+        self.crash()
+        self.node.kill()
+        self.node.start()
+        self.assertRaisesRegex(AssertionError, "before it was killed", self.cluster.close)
+
+    def test_in_a_cluster_that_is_abandoned(self):
+        self.crash()
+        self.assertRaisesRegex(AssertionError, "node 1", self.cluster.abandon)
+
+    def test_a_report_in_a_cluster_that_is_abandoned(self):
+        with open(self.node.log_path, "a", encoding="utf-8") as log:
+            log.write("AddressSanitizer: planted by the test\n")
+        self.assertRaisesRegex(AssertionError, "planted", self.cluster.abandon)
 
 
 class Schedules(TestCase):
