@@ -170,6 +170,14 @@ def registers(rows):
     return wrong
 
 
+def old_registers(held, rows):
+    """No register is read or written when the grant of a later one has been read."""
+    beliefs = Beliefs(held)
+    return [f"register {key} with token {token}: {op} of {new!r} at {sent:.6f}, a later grant had been read"
+            for key, token, op, _, new, sent, _, word in rows
+            if word == "OK" and beliefs.top(key, sent) > token]
+
+
 def _register(ops):
     first, misses = [], []
     writes, seen = collections.defaultdict(list), collections.defaultdict(list)
@@ -305,4 +313,5 @@ def everything(records):
     """All that can be said of the @records of load()."""
     held = records["held"]
     return (one_holder(held) + rising_tokens(held) + told_otherwise(records["lost"])
-            + answers(held, records["check"], records["read"]) + registers(records["reg"]))
+            + answers(held, records["check"], records["read"]) + registers(records["reg"])
+            + old_registers(held, records["reg"]))

@@ -55,7 +55,7 @@ class Load:
         """End them. Sentences about what must not have happened."""
         self.workers.finish()
         records = judge.load(self.workers.histories())
-        reads = sorted(row[4] for row in records["held"])
+        reads = sorted(row[4] for row in records["held"] if row[0].startswith("lock"))
         for what, begun, ended in self.marks:
             inside = [t for t in reads if begun <= t <= ended]
             points = [begun, *inside, ended]

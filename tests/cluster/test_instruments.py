@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 """The instruments of the nemesis tests: each judge sees the errors that were planted for it and no
 others, the proxy does what it is told, schedules depend on their seed alone."""
+import collections
 import random
 import signal
 import socket
 import tempfile
 import time
+from unittest import mock
 
 import judge
 import nemesis
 import proxy
+import workload
 from harness import Cluster, TestCase, eventually, free_address, main
 from lockset import Resource, ResourceServer
 from networks import split
@@ -137,6 +140,35 @@ class Registers(TestCase):
         rows = [reg("seen", None, "q", 0, 1, token=7), reg("cas", "q", "r", 2, 3, token=7)]
         self.assertFine(*rows)
         self.assertWrong("values from nowhere", *rows, reg("seen", None, "s", 0, 1, token=7))
+
+
+class RegisterClients(TestCase):
+    """From the replies that a client reads to the verdict."""
+    granted = (None, {b"token": 5, b"valid-ms": 2000})
+
+    @staticmethod
+    def verdict(*replies):
+        records = collections.defaultdict(list)
+        worker = mock.Mock(config={**workload.DEFAULTS, "nodes": ["none"]},
+                           write=lambda kind, *row: records[kind].append(row))
+        client = workload.Register(worker, 0)
+        client.rng = mock.Mock(random=lambda: 0.5, randrange=lambda _: 0)
+        answers = [workload.Answer("OK" if reply else "null", reply, i / 10, i / 10 + 0.01)
+                   for i, reply in enumerate(replies)]
+        client.call = lambda *_: answers.pop(0)
+        while answers:
+            client.step()
+        return "\n".join(judge.everything(records))
+
+    def test_granted_twice(self):
+        self.assertEqual(self.verdict(*self.granted), "")
+        self.assertIn("two holders", self.verdict(*self.granted, None, {b"token": 6, b"valid-ms": 2000}))
+
+    def test_free_within_its_lease(self):
+        self.assertIn("said None", self.verdict(*self.granted, None, None))
+
+    def test_an_old_one_comes_back(self):
+        self.assertIn("a later grant", self.verdict(*self.granted, {b"token": 4, b"value": b"old"}))
 
 
 class Sets(TestCase):

@@ -351,11 +351,13 @@ class Register(Actor):
         key = f"register{rng.randrange(config['registers'])}"
         look = self.call("HOLDER", key, "QUORUM")
         if look.word == "null":
+            self.worker.write("read", key, None, look.sent, look.read)
             value = self.value()
             answer = self.call("LOCK", key, value, config["max_lease"])
             if answer.word == "OK":
                 token = as_map(answer.reply)[b"token"]
                 self.record(key, token, "first", None, value, answer)
+                self.lasts(key, token, answer)
             return
         if look.word != "OK":
             time.sleep(rng.random() * 0.03)
@@ -364,12 +366,18 @@ class Register(Actor):
         token, value = holder[b"token"], holder[b"value"].decode()
         self.record(key, token, "seen", None, value, look)
         if rng.random() < 0.1:
-            self.call("EXTEND", key, value, config["max_lease"], "TOKEN", token)
+            more = self.call("EXTEND", key, value, config["max_lease"], "TOKEN", token)
+            if more.word == "OK":
+                self.lasts(key, token, more)
         time.sleep(rng.random() * 0.03)
         for _ in range(rng.randrange(4)):
             value = self.swap(key, token, value)
             if value is None:
                 return
+
+    def lasts(self, key, token, answer):
+        """Nobody releases a register: its lease lasts as promised, whatever its value becomes."""
+        self.held(key, "any value", token, answer.sent, answer.read, self.until(answer))
 
     def record(self, key, token, op, expected, new, answer, sent=None):
         self.worker.write("reg", key, token, op, expected, new,
