@@ -198,6 +198,16 @@ class Sets(TestCase):
 
 
 class Histories(TestCase):
+    def test_a_client_that_dies_in_the_last_second(self):
+        address = free_address()
+        with socket.create_server(split(address)) as server, tempfile.NamedTemporaryFile() as file, \
+                workload.start(nodes=[address], history=file.name, clients={"lock": 1}) as process:
+            server.settimeout(30)
+            with server.accept()[0] as sock:
+                sock.sendall(b"?planted\r\n")
+                process.communicate(timeout=30)
+        self.assertEqual(process.returncode, 3)
+
     def test_half_a_line_at_the_end_is_nothing(self):
         with tempfile.NamedTemporaryFile("w+", suffix=".history") as file:
             file.write('["held","k","v",1,0,1,2,"c"]\n["lost","k",1,"x",1,2,3]\n["held","k"')

@@ -426,6 +426,11 @@ def start(**config):
 def serve():
     worker = Worker(json.loads(sys.stdin.readline()))
     threads, number = [], 0
+
+    def die(error):
+        threading.__excepthook__(error)
+        os._exit(3)
+    threading.excepthook = die
     for kind, n in worker.config["clients"].items():
         for _ in range(n):
             actor = ACTORS[kind](worker, number)
@@ -445,9 +450,6 @@ def serve():
             print(json.dumps({"counts": worker.counts, "streaks": worker.streaks.spans,
                               "gaps": list(worker.gaps.values())}), flush=True)
     while not worker.stop.wait(1):
-        # In this order: told to stop, they end.
-        if not all(thread.is_alive() for thread in threads) and not worker.stop.is_set():
-            os._exit(3)  # its traceback is on stderr
         worker.turn()
         report()
     for thread in threads:
