@@ -20,7 +20,7 @@ def cases(text):
     passed, failed, skipped = (sum(int(n) for n in CMOCKA[w].findall(text))
                                for w in ("PASSED", "FAILED", "SKIPPED"))
     for ran, detail in UNITTEST.findall(text):
-        words = dict(re.findall(r"([a-z ]+)=(\d+)", detail))
+        words = dict(re.findall(r"([a-z][a-z ]*)=(\d+)", detail))
         bad = int(words.get("failures", 0)) + int(words.get("errors", 0))
         left = int(words.get("skipped", 0))
         passed += max(0, int(ran) - bad - left)
