@@ -93,6 +93,10 @@ void history_never(struct world *w, const struct call *call)
 void history_attempt(struct world *w, unsigned k, struct ballot uid, uint32_t value)
 {
 	struct history *h = &w->history;
+	const struct attempt *last = h->attempts == 0 ? NULL : &h->attempt[h->attempts - 1];
+	if (last != NULL && last->n == uid.n && last->cid == uid.cid && last->key == k &&
+		last->sent == w->now)
+		return; /* the same TRYLOCK, to the next master */
 	if (h->closed || h->attempts == HISTORY_MAX) {
 		h->closed = true;
 		return;

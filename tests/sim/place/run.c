@@ -221,6 +221,7 @@ enum verdict_of_run run_to_end(void)
 				"refused: nothing went wrong, and a client waited in vain");
 		if (!w->over)
 			ends_check(w);
+		CHECK(!w->history.closed); /* full: the judges would miss the rest */
 		w->history.closed = true;
 		if (!w->over)
 			linear_check(w);
