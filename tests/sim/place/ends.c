@@ -181,6 +181,17 @@ static void abstentions_end(struct world *w)
 	}
 }
 
+static void changes_end(struct world *w)
+{
+	uint64_t until = w->now + 60 * SEC;
+	while (!w->over && run.scenario->older == 0 && !script_finish_changes(w)) {
+		if (w->now > until)
+			violation(w, RUN_STUCK, "members: SETNODES never succeeds");
+		else
+			run_for(w, 50 * MS);
+	}
+}
+
 void ends_check(struct world *w)
 {
 	mend(w);
@@ -195,4 +206,5 @@ void ends_check(struct world *w)
 	for (unsigned k = 0; k < w->keys && !w->over; k++)
 		lock_free_key(w, k);
 	abstentions_end(w);
+	changes_end(w);
 }

@@ -241,6 +241,8 @@ void script_begin(struct world *w);
 struct traits script_traits(const struct scenario *s);
 /* Has an operator anything left to do? */
 bool script_operates(void);
+/* Operators repeat each SETNODES that they have begun. True: none is left. */
+bool script_finish_changes(struct world *w);
 
 /* ---- run.c ---- */
 

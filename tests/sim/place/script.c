@@ -359,6 +359,19 @@ static void operate(struct world *w, unsigned who)
 	act_over(who);
 }
 
+bool script_finish_changes(struct world *w)
+{
+	bool finished = true;
+	for (unsigned who = OPERATOR; who < ACTORS; who++) {
+		const struct act *a = next_act(who);
+		if (a != NULL && a->what == SETNODES && run.tries[who] != 0) {
+			set_nodes(w, who, a);
+			finished = false;
+		}
+	}
+	return finished;
+}
+
 bool script_operates(void)
 {
 	for (unsigned who = OPERATOR; who < ACTORS; who++)
