@@ -238,7 +238,7 @@ def report(results, seconds):
     for name in lost:
         other = " (other tests find it)" if name in found_elsewhere() else ""
         print(f"NOT FOUND{other}: {name}: {rules()[name]}")
-    return 1 if set(lost) - found_elsewhere() else 0
+    return 1 if set(lost) - found_elsewhere() or any(r.trouble for r in results.values()) else 0
 
 
 def main(words):
