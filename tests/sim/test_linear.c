@@ -59,6 +59,16 @@ static void two_holders_after_unknown_releases(bool bad)
 	op(OP_LOCK, 21, bad ? OUT_OK : OUT_HELD, 21);
 }
 
+/* They have 2^30 subsets, and the release, which is tried first, has to come last. */
+static void many_reads_at_once(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	op(OP_RELEASE, 1, OUT_OK, 10)->end = SEC / 2;
+	for (unsigned i = 0; i < 30; i++)
+		op(OP_READ_QUORUM, 0, OUT_NULL, 0)->end = SEC / 2;
+	op(OP_READ_QUORUM, bad ? 2 : 1, OUT_OK, 10);
+}
+
 static void wrong_token(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 10);
@@ -147,6 +157,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TWINS(two_holders_after_unknown_releases),
+		TWINS(many_reads_at_once),
 		TWINS(wrong_token),
 		TWINS(unknown_with_wrong_token),
 		TWINS(holder_denied),
