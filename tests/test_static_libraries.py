@@ -13,6 +13,7 @@ import unittest
 PROGRAM = """
 #include <locker/locker.h>
 #include <locker/node.h>
+#include <stdio.h>
 
 int main(void)
 {
@@ -30,7 +31,7 @@ int main(void)
     locker_node_address(node, address, sizeof address);
     if (locker_client_new(&client_options, &client))
         return 2;
-    __builtin_puts(locker_outcome_word(locker_call(client, &lock, &reply)));
+    puts(locker_outcome_word(locker_call(client, &lock, &reply)));
     return locker_client_free(client) || locker_node_free(node);
 }
 """
