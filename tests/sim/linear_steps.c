@@ -260,8 +260,8 @@ static bool has_origin(const struct step *p)
 		const struct step *q = &steps[k];
 		bool made = (q->kind == STEP_LOCK || q->kind == STEP_GHOST) &&
 			    q->token == p->token && (p->any_value || q->value == p->value);
-		bool written = (q->kind == STEP_UPDATE || q->kind == STEP_MAYBE_UPDATE) &&
-			       q->new_value == p->value;
+		bool written =
+			q->kind == STEP_UPDATE && q->token == p->token && q->new_value == p->value;
 		if (made || written)
 			return true;
 	}

@@ -109,6 +109,17 @@ static void invented_value(bool bad)
 	op(OP_READ_QUORUM, bad ? 2 : 1, OUT_OK, 10);
 }
 
+/* Only a LOCK can bring the written value of one instance into the next. */
+static void value_of_the_instance_before(bool bad)
+{
+	world.shard_level = true;
+	op(OP_LOCK, 1, OUT_OK, 10);
+	op(OP_UPDATE, 1, OUT_OK, 10)->new_value = 2;
+	world.now += SEC;
+	op(OP_LOCK, bad ? 3 : 2, OUT_NOQUORUM, 0);
+	op(OP_READ_QUORUM, 2, OUT_OK, 20);
+}
+
 static void token_falls_before_the_loss(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 10)->until = 0;
@@ -164,6 +175,7 @@ int main(void)
 		TWINS(quick_release_finds_no_lock),
 		TWINS(release_of_no_lock),
 		TWINS(invented_value),
+		TWINS(value_of_the_instance_before),
 		TWINS(token_falls_before_the_loss),
 		TWINS(token_falls_from_above_the_lost_ceiling),
 		TWINS(refused_shorten),
