@@ -53,6 +53,19 @@ static bool may_misjudge_age(const struct history *h, const struct record *r)
 	return false;
 }
 
+/* NOTFOUND seals nothing: a lock that is half released may be seen again (protocol.md 4). */
+static bool meets_a_release(const struct history *h, const struct record *r)
+{
+	if (r->outcome != OUT_NOTFOUND)
+		return false;
+	for (const struct record *o = h->record; o < h->record + h->records && o->begin < r->end;
+		o++)
+		if (o->end > r->end && o->kind == OP_RELEASE && o->outcome == OUT_OK &&
+			o->key == r->key && (o->any_value || r->any_value || o->value == r->value))
+			return true;
+	return false;
+}
+
 static void add_done(const struct history *h, const struct record *r)
 {
 	static const uint8_t kinds[] = {[OP_LOCK] = STEP_LOCK,
@@ -62,7 +75,7 @@ static void add_done(const struct history *h, const struct record *r)
 		[OP_READ_QUORUM] = STEP_READ};
 	if (r->kind == OP_READ_QUORUM && r->outcome == OUT_NULL) {
 		step_add(STEP_READ_NULL, r);
-	} else if (is_denial(r) && !may_misjudge_age(h, r)) {
+	} else if (is_denial(r) && !may_misjudge_age(h, r) && !meets_a_release(h, r)) {
 		step_add(STEP_DENIED, r)->token = 0;
 	} else if (r->outcome == OUT_OK && r->kind <= OP_READ_QUORUM && r->kind != OP_READ) {
 		struct step *p = step_add(kinds[r->kind], r);

@@ -94,6 +94,17 @@ static void quick_release_finds_no_lock(bool bad)
 	op(OP_RELEASE, 1, OUT_NOTFOUND, 0)->end += bad ? 7 * MS : 9 * MS;
 }
 
+static void not_found_and_then_read(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	if (!bad)
+		op(OP_RELEASE, 1, OUT_OK, 10)->end = SEC / 2;
+	op(OP_UPDATE, 1, OUT_NOTFOUND, 0);
+	op(OP_READ_QUORUM, 1, OUT_OK, 10);
+	if (bad)
+		op(OP_RELEASE, 1, OUT_OK, 10);
+}
+
 static void release_of_no_lock(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 5)->until = 0;
@@ -173,6 +184,7 @@ int main(void)
 		TWINS(unknown_with_wrong_token),
 		TWINS(holder_denied),
 		TWINS(quick_release_finds_no_lock),
+		TWINS(not_found_and_then_read),
 		TWINS(release_of_no_lock),
 		TWINS(invented_value),
 		TWINS(value_of_the_instance_before),
