@@ -450,6 +450,9 @@ def serve():
             print(json.dumps({"counts": worker.counts, "streaks": worker.streaks.spans,
                               "gaps": list(worker.gaps.values())}), flush=True)
     while not worker.stop.wait(1):
+        # In this order: told to stop, they end.
+        if not all(thread.is_alive() for thread in threads) and not worker.stop.is_set():
+            os._exit(3)  # it has returned without an exception
         worker.turn()
         report()
     for thread in threads:
