@@ -24,19 +24,6 @@ static enum status look(struct watched *all, int64_t patience_ms, char *ret_text
 	return status;
 }
 
-/* While a look waits for a node that hangs, the answers of the others grow old. A short look
- * has to confirm them. */
-static enum status look_afresh(
-	struct watched *all, int64_t patience_ms, char *ret_text, size_t text_bytes)
-{
-	struct instant since = instant_now();
-	enum status status = look(all, patience_ms, ret_text, text_bytes);
-
-	if (status == STATUS_DONE && elapsed_ns(since) / NS_PER_MS > FRESH_MS)
-		return look(all, FRESH_MS, ret_text, text_bytes);
-	return status;
-}
-
 static enum status report(const struct options *o, enum status status, const char *text)
 {
 	static const char *const outcomes[] = {[STATUS_REFUSED] = "refused",
@@ -73,7 +60,11 @@ int nodes_check_program(const struct options *o, int n, char **words)
 		return report_failure(
 			o, STATUS_UNSURE, "error", bytes_str("out of files or threads"));
 	for (;;) {
-		status = look_afresh(&nodes, o->timeout_ms, text, sizeof text);
+		status = look(&nodes, o->timeout_ms, text, sizeof text);
+		/* A short look confirms it. The answers may have grown old beside a node that
+		 * hangs, and a link may have come back between STATS and NODES. */
+		if (status == STATUS_DONE)
+			status = look(&nodes, FRESH_MS, text, sizeof text);
 		int64_t waited_ms = elapsed_ns(since) / NS_PER_MS;
 
 		if (status == STATUS_DONE || status == STATUS_REFUSED || waited_ms >= wait_ms)

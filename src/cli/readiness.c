@@ -84,6 +84,13 @@ static bool hears_the_others(const struct verdict *v, const struct told *master)
 		if (!other || strcmp(other->state, "active") != 0)
 			return obstacle(v, "master %u sees master %u as %s: look at their logs",
 				master->id, id, other ? other->state : "down");
+		const struct told *peer = report_of(v->all, id);
+		if (!peer)
+			return is_missing(v, id);
+		int64_t links = master->threads < peer->threads ? master->threads : peer->threads;
+		if (id != master->id && other->links < links)
+			return obstacle(v, "master %u has %lld of %lld links to master %u",
+				master->id, (long long)other->links, (long long)links, id);
 	}
 	return true;
 }

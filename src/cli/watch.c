@@ -47,6 +47,7 @@ static bool take_stats(struct told *t, const struct resp_value *reply)
 	t->promises = gauge(reply, "promises");
 	t->waiters = gauge(reply, "waiters");
 	t->clients = gauge(reply, "connected_clients");
+	t->threads = gauge(reply, "threads");
 	t->comparing = gauge(reply, "comparing");
 	t->lacking_ms = gauge(reply, "lacking_ms");
 	t->now = (struct counters){.at_ns = instant_now().boot_ns,

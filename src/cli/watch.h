@@ -34,7 +34,7 @@ struct told {
 	char cluster[64], role[16], state[16];
 	char open[16], digest[24]; /* "": not told; of `open` also "none" */
 	struct counters now, before;
-	int64_t leases, promises, waiters, clients;
+	int64_t leases, promises, waiters, clients, threads;
 	int64_t comparing, lacking_ms; /* -1: a node of the first release */
 	struct cluster_view view;
 	struct hot_list keys, lines;

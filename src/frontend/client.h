@@ -118,7 +118,7 @@ struct client_conn {
 	bool resp3;
 	bool closing;   /* the env was told; nothing is written any more */
 	bool quit;      /* close once the last reply is in the output; parse no more */
-	bool said_quit; /* and that is the client's own wish */
+	bool said_quit; /* the client has sent QUIT */
 	bool finished;  /* on clients.slow: close once its output is sent */
 	bool barrier;   /* an unfinished command holds up all others */
 	bool ending;    /* no more input comes: close once what was received is done and answered */

@@ -3,13 +3,15 @@
 
 The danger: a master is `active` and lacks locks. The operator stops another one, and their holders cannot extend them.
 """
+import contextlib
 import json
+import select
 import socket
 import subprocess
 import time
 
 from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, background, eventually, free_address, main
-from networks import ProxiedCluster
+from networks import ProxiedCluster, split
 
 DONE, REFUSED, USAGE, NOT_NOW, UNREACHABLE = range(5)
 KEYS = [f"k{i}" for i in range(50)]
@@ -20,6 +22,18 @@ def check(nodes: str, *words: str) -> tuple[int, str]:
     done = subprocess.run([LOCKER_CLI, "--node", nodes, "nodes", "check", *words], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, timeout=100, check=False)
     return done.returncode, done.stdout
+
+
+def relay(listener: socket.socket, node: socket.socket, old: bytes, new: bytes, true_replies: int) -> None:
+    """Pass one connection on to @node. Of its replies that have @old, all but the first few get @new instead."""
+    listener.settimeout(60)
+    with listener.accept()[0] as client, contextlib.suppress(ConnectionError):
+        while ready := select.select([client, node], [], [], 60)[0]:
+            data = ready[0].recv(1 << 20)
+            if not data:
+                return
+            true_replies -= old in data
+            (client if ready[0] is node else node).sendall(data.replace(old, new) if true_replies < 0 else data)
 
 
 class NodesCheck(TestCase):
@@ -57,6 +71,22 @@ class NodesCheck(TestCase):
             cluster[2].kill()
             self.all_keys(cluster, "EXTEND")
             self.says(NOT_NOW, "master 2 does not answer", cluster.addresses())
+
+    def test_a_link_that_is_missing_or_has_just_come_back(self) -> None:
+        """One link makes a peer `active`. One that comes between STATS and NODES shows only in the next STATS."""
+        cases = ((b"links\r\n:2", b"links\r\n:1", 0, "master 3 has 1 of 2 links to master 1"),
+                 (b"comparing\r\n:0", b"comparing\r\n:1", 1, "master 3 looks for locks"))
+        with Cluster(3, threads=2) as cluster:
+            for old, new, true_replies, reason in cases:
+                self.agrees(cluster)
+                address = free_address()
+                with self.subTest(reason), socket.create_server(split(address)) as listener, \
+                        cluster[3].client() as third:
+                    join = background(relay, listener, third.sock, old, new, true_replies)
+                    status, text = check(f"{cluster[1].address},{cluster[2].address},{address}")
+                    join()
+                    self.assertEqual(status, NOT_NOW)
+                    self.assertInTime(reason in text, f"heartbeats, or the reason is wrong: {text}")
 
     def test_an_address_that_hangs_leaves_no_old_verdict(self) -> None:
         host, port = free_address().split(":")
