@@ -135,7 +135,7 @@ unsigned peer_messages(struct shard *s, uint8_t node, uint64_t inc, uint64_t epo
 void tell_control(struct shard *s, enum control_mail what, const struct peer_link *pl);
 
 /* ---- peers_missed.c ---- */
-/* A comparison will follow when the peer is heard again, or when the rest is over. */
+/* A comparison will follow when the peer is heard again, or when a pause is over. */
 bool missed_is_pending(const struct shard *s, const struct peer *peer);
 /* A frame has come that is not too old. */
 void missed_fresh_frame(struct shard *s, const struct peer_link *pl);

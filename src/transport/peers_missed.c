@@ -52,7 +52,8 @@ static bool was_silent(const struct shard *s, const struct peer *peer)
 
 bool missed_is_pending(const struct shard *s, const struct peer *peer)
 {
-	return peer->missed || was_silent(s, peer);
+	bool back_in_epoch = peer->epoch_moved_at != 0 && peer->epoch == s->cfg.members.epoch;
+	return peer->missed || back_in_epoch || was_silent(s, peer);
 }
 
 /* An earlier comparison would not find what the peer grants until it hears of our epoch. */

@@ -159,9 +159,11 @@ static void test_peers_notice_a_time_in_two_epochs(void **state)
 			send_with_age(&r, 0);
 			assert_int_equal(missed_events(&n, 0), 0);
 		}
+		assert_true(info_of(&n, 0, RAW_ID).missed); /* for `locker nodes check` */
 		for (unsigned s = 0; s < 8; s++) {
 			world_ns += s == 0 ? 1 * MS : 1000 * MS;
 			send_with_age(&r, 0);
+			assert_false(info_of(&n, 0, RAW_ID).missed);
 			for (unsigned i = 0; i < 2; i++)
 				assert_int_equal(missed_events(&n, i), 1);
 		}
