@@ -40,6 +40,7 @@ enum operation {
 	OP_CANCEL_RECV, /* back-pressure */
 	OP_ACCEPT,
 	OP_WAKE,
+	OP_ROOM,       /* in one of the full sockets */
 	OP_CANCEL_ALL, /* of the ring, or the accept, when stopping */
 };
 
@@ -101,13 +102,21 @@ struct conn {
 
 struct poller;
 
+struct full_sockets {
+	int fd; /* of epoll */
+	unsigned n;
+	bool polled; /* the ring has a request for @fd */
+	bool ended;  /* the loop stops, and the ring gets no new one */
+};
+
 struct io {
 	struct env env;
 	struct io_config cfg;
 	const struct env_handler *handler;
 	const struct backend *backend;
-	struct ring ring;      /* uring.c */
-	struct poller *poller; /* epoll.c */
+	struct ring ring;         /* uring.c */
+	struct full_sockets full; /* likewise */
+	struct poller *poller;    /* epoll.c */
 	char description[384];
 	struct buffers buffers;
 	struct io_clock clock;
@@ -173,6 +182,16 @@ static inline size_t conn_input_max(const struct io *io, const struct conn *c)
 /* ---- uring.c ---- */
 /* A completion that only this backend has. */
 void uring_completed(struct io *io, const struct ring_cqe *cqe);
+
+/* ---- full_sockets.c ---- */
+int full_sockets_init(struct io *io);
+void full_sockets_fini(struct io *io);
+/* The link is send_busy until its socket has room or fails. False: the kernel has no memory. */
+bool full_sockets_add(struct io *io, struct conn *c);
+void full_sockets_remove(struct io *io, struct conn *c);
+/* Before each enter. False: the ring takes no request now. */
+bool full_sockets_poll(struct io *io);
+void full_sockets_polled(struct io *io);
 
 /* ---- links.c: slots, and what a slot needs from the kernel ---- */
 int links_init(struct io *io);

@@ -12,7 +12,7 @@ enum {
 	RETRY_FIRST_MS = 50,
 	RETRY_MAX_MS = 800,
 	RETRY_TOTAL_MS = 3000,
-	WORKERS_MAX = 64,
+	WORKERS_MAX = 2,
 	BUFFER_RINGS_BYTES = 64 * 1024,
 };
 
@@ -175,8 +175,7 @@ int ring_init(struct ring *r, unsigned entries, unsigned cq_entries, char *why, 
 	}
 	if ((p.features & RING_FEAT_NO_IOWAIT) != 0)
 		r->wait_flags = RING_ENTER_NO_IOWAIT;
-	/* Only a send to a full socket whose client has closed its side reaches the kernel's worker
-	 * threads. It keeps one until the client reads, or TCP gives up. */
+	/* No request is meant to reach the kernel's worker threads. */
 	unsigned workers[2] = {WORKERS_MAX, WORKERS_MAX};
 	(void)io_uring_register_iowq_max_workers(&r->uring, workers);
 	describe(r, &p);

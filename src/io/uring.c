@@ -19,7 +19,12 @@ static int uring_init(struct io *io, char *why, size_t why_bytes)
 	const struct io_config *cfg = &io->cfg;
 	unsigned entries = cfg->entries != 0 ? cfg->entries : SQ_ENTRIES;
 	unsigned cq_entries = cfg->cq_entries != 0 ? cfg->cq_entries : entries * CQ_PER_SQ;
-	int err = ring_init(&io->ring, entries, cq_entries, why, why_bytes);
+	int err = full_sockets_init(io);
+	if (err != 0) {
+		(void)snprintf(why, why_bytes, "epoll cannot be set up: %s", strerror(-err));
+		return err;
+	}
+	err = ring_init(&io->ring, entries, cq_entries, why, why_bytes);
 	if (err != 0)
 		return err;
 	(void)snprintf(io->description, sizeof io->description, "%s", io->ring.description);
@@ -34,6 +39,7 @@ static int uring_init(struct io *io, char *why, size_t why_bytes)
 static void uring_fini(struct io *io)
 {
 	ring_fini(&io->ring);
+	full_sockets_fini(io);
 }
 
 static bool uring_attach(struct io *io, struct conn *c)
@@ -45,8 +51,8 @@ static bool uring_attach(struct io *io, struct conn *c)
 
 static void uring_detach(struct io *io, struct conn *c)
 {
-	(void)io;
-	(void)c;
+	if (c->send_busy) /* the ring has no request of it any more */
+		full_sockets_remove(io, c);
 }
 
 /* ---- requests ---- */
@@ -75,7 +81,7 @@ static bool uring_send(struct io *io, struct conn *c)
 	if (sqe == NULL)
 		return false;
 	io_uring_prep_send(sqe, c->fd, c->sending.data + c->sent_bytes, stream_unsent(c),
-		MSG_WAITALL | MSG_NOSIGNAL);
+		MSG_DONTWAIT | MSG_NOSIGNAL);
 	sqe->user_data = name_of(io, c, OP_SEND);
 	c->send_busy = true;
 	c->in_flight++;
@@ -154,6 +160,7 @@ static void uring_end_accepts(struct io *io)
 
 static void uring_end_all(struct io *io)
 {
+	io->full.ended = true;
 	cancel(io, 0, IORING_ASYNC_CANCEL_ANY | IORING_ASYNC_CANCEL_ALL);
 }
 
@@ -193,7 +200,10 @@ static void send_done(struct io *io, const struct ring_cqe *cqe)
 		return;
 	c->send_busy = false;
 	c->in_flight--;
-	stream_sent(io, c, cqe->res);
+	if (cqe->res != -EAGAIN || c->state > CONN_FLUSHING)
+		stream_sent(io, c, cqe->res);
+	else if (!full_sockets_add(io, c))
+		stream_sent(io, c, -ENOMEM);
 }
 
 void uring_completed(struct io *io, const struct ring_cqe *cqe)
@@ -205,6 +215,9 @@ void uring_completed(struct io *io, const struct ring_cqe *cqe)
 	case OP_CANCEL:
 	case OP_CANCEL_RECV:
 		cancel_done(io, cqe);
+		break;
+	case OP_ROOM:
+		full_sockets_polled(io);
 		break;
 	case OP_WAKE:
 		wake_done(io, cqe);
@@ -229,6 +242,7 @@ static bool uring_has_news(struct io *io)
 
 static int uring_look(struct io *io)
 {
+	(void)full_sockets_poll(io);
 	/* Without the flag the kernel does not tell, so it has to be asked. */
 	if (ring_unsubmitted(&io->ring) > 0 || ring_wants_enter(&io->ring) || !io->ring.task_flag)
 		return ring_enter(&io->ring, 0);
@@ -237,7 +251,7 @@ static int uring_look(struct io *io)
 
 static int uring_wait(struct io *io, uint64_t ns)
 {
-	int err = ring_enter(&io->ring, ns);
+	int err = ring_enter(&io->ring, full_sockets_poll(io) ? ns : 0);
 	return err != 0 ? err : ring_has_news(&io->ring);
 }
 

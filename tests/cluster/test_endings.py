@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Clients and nodes that end while something is under way: what was received is done and answered."""
+import os
 import signal
 import socket
 import time
@@ -95,10 +96,13 @@ class Endings(TestCase):
         """Danger: each takes a worker thread of io_uring. The last one is served when the first ones are cut off."""
         text, count = b"x" * 4000, 400
         clients = [self.enterContext(self.node.client()) for _ in range(8)]
+        threads = f"/proc/{self.node.process.pid}/task"
+        before = set(os.listdir(threads))
         for client in clients:
             client.send_raw(encode("ECHO", text) * count)
             client.sock.shutdown(socket.SHUT_WR)
             time.sleep(0.05)
+        self.assertLessEqual(set(os.listdir(threads)), before)
         for client in reversed(clients):
             for _ in range(count):
                 self.assertEqual(client.read(), text)

@@ -181,7 +181,7 @@ static void test_io_spins_and_still_serves(void **state)
 	server_end(s);
 }
 
-/* MSG_WAITALL leaves short sends to errors and cancellations, so this one is made up. */
+/* The short send is made up, so that its length is known. */
 static void test_io_keeps_the_rest_of_a_short_send(void **state)
 {
 	(void)state;
