@@ -118,6 +118,8 @@ void disk_done(struct world *w, const struct item *it)
 	}
 	if (n->up)
 		disk_want(w, it->node);
+	if (schedule != NULL && reg && n->up && !w->over)
+		schedule->agreed(w, it->node, NULL);
 }
 
 /* A write that was under way has happened, has not, or has left rubbish. */

@@ -108,6 +108,8 @@ test('place_mutants', place, args: ['--table', files('place/mutants.txt')], suit
 test('place_mutants_five', place, args: ['--masters', '5', '--table', files('place/mutants_five.txt')], suite: 'place', timeout: 600)
 test('placements', find_program('python3'), args: ['-B', files('long/test_placements.py')], env: {'PLACE': place.full_path()},
     depends: place, suite: 'place', timeout: 600)
+test('place_faults', find_program('python3'), args: ['-B', files('place/test_faults.py')], env: {'PLACE': place.full_path()},
+    depends: place, suite: 'place', timeout: 600)
 # The records of the searches that take hours.
 test('sittings', find_program('python3'), args: ['-B', files('long/test_sittings.py')], suite: 'sim')
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.

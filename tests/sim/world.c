@@ -73,8 +73,11 @@ static void mend(struct world *w, const struct item *it)
 		world_push(w, w->now + 500 * MS, ITEM_MEND, a, b, 1);
 		return;
 	}
-	w->cut[a][b] = w->cut[b][a] = false;
-	net_link(w, a, b, true);
+	bool there = w->broken_until[a][b] > w->now, back = w->broken_until[b][a] > w->now;
+	w->cut[a][b] &= there;
+	w->cut[b][a] &= back;
+	if (!there && !back)
+		net_link(w, a, b, true);
 }
 
 static void dispatch(struct world *w, const struct item *it)

@@ -2,7 +2,8 @@
 """Run every pair of faults in every scenario, on all cores.
 
 pairs.txt beside this file notes each part that has passed. A later call goes on with the parts that are left. When the
-engine or tests/sim/place changes, all begins anew. Remove the file when another judge has become stricter.
+engine, the simulated world or tests/sim/place changes, all begins anew. Remove the file when another judge has become
+stricter.
 """
 import sys
 
@@ -10,7 +11,9 @@ import sittings
 
 BUILD, TARGET = "build-pairs", "tests/sim/place"
 PLACE = f"{BUILD}/{TARGET}"
-SOURCES = (*sittings.ENGINE_SOURCES, "tests/sim/place/*.[ch]", "tests/sim/place/small_limits.py")
+# These decide the points of a scenario, and so where its parts begin.
+WORLD = [f"tests/sim/{name}.c" for name in ("change", "client", "disk", "net", "node", "saved", "world")]
+SOURCES = (*sittings.ENGINE_SOURCES, *WORLD, "tests/sim/place/*.[ch]", "tests/sim/place/small_limits.py")
 TRAINING = ("--masters", "5", "--scenario", "queue,restart,replace,grow", "--depth", "2", "--seconds", "3")
 PART_POINTS_SQUARED = 40000  # a few minutes
 

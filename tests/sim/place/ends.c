@@ -15,6 +15,7 @@ static void mend(struct world *w)
 			world_run(w, run.trouble[i].end + MS, UINT64_MAX);
 	w->calm = true;
 	memset(w->cut, 0, sizeof w->cut);
+	memset(w->broken_until, 0, sizeof w->broken_until);
 	memset(w->clogged_until, 0, sizeof w->clogged_until);
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		w->node[id].slow_ns = 0;

@@ -110,6 +110,7 @@ static enum fault_kind fault_at(struct world *w, unsigned kind, unsigned from, u
 		if (memcmp(&run.plan->f[i].at, &p, sizeof p) != 0)
 			continue;
 		run.struck++;
+		run.touched |= (1u << from | 1u << to) & ~1u;
 		run.striking = trouble_begins(w, TROUBLE_FAULT);
 		variant_struck(w, run.plan->f[i]);
 		run.last_struck = run.points;
@@ -141,10 +142,24 @@ static bool is_muted(const struct world *w, unsigned kind, unsigned from, unsign
 	return false;
 }
 
+/* Faults may overlap on a link: the last end counts. */
+static void keep_broken(struct world *w, unsigned from, unsigned to, uint64_t ns)
+{
+	if (w->broken_until[from][to] < w->now + ns)
+		w->broken_until[from][to] = w->now + ns;
+}
+
+static void cut(struct world *w, unsigned from, unsigned to, uint64_t ns)
+{
+	w->cut[from][to] = true;
+	keep_broken(w, from, to, ns);
+}
+
 /* The nodes hear of it after the step that may be under way. */
 void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns)
 {
-	w->cut[a][b] = w->cut[b][a] = true;
+	cut(w, a, b, ns);
+	cut(w, b, a, ns);
 	world_push(w, w->now, ITEM_CUT, a, b, w->stream[a][b]);
 	world_push(w, w->now + ns, ITEM_MEND, a, b, 0);
 }
@@ -185,7 +200,7 @@ static struct fate strike(struct world *w, unsigned kind, unsigned from, unsigne
 		break;
 	case DEAF:
 		f.copies = 0;
-		w->cut[from][to] = true;
+		cut(w, from, to, attempt);
 		world_push(w, w->now + attempt, ITEM_MEND, from, to, 0);
 		break;
 	case RESET:
@@ -199,6 +214,8 @@ static struct fate strike(struct world *w, unsigned kind, unsigned from, unsigne
 		break;
 	}
 	trouble_lasts(run.striking, lasts);
+	if (is_muted(w, kind, from, to))
+		f.copies = 0;
 	return f;
 }
 
@@ -240,8 +257,9 @@ void fault_cut_off(struct world *w, unsigned id, bool both_ways, uint64_t ns)
 	for (unsigned o = 1; o <= w->nodes; o++) {
 		if (o == id)
 			continue;
-		w->cut[id][o] = w->cut[id][o] || both_ways;
-		w->cut[o][id] = true;
+		if (both_ways)
+			cut(w, id, o, ns);
+		cut(w, o, id, ns);
 		world_push(w, w->now + ns, ITEM_MEND, id, o, 0);
 	}
 }
@@ -249,6 +267,7 @@ void fault_cut_off(struct world *w, unsigned id, bool both_ways, uint64_t ns)
 void fault_unlink(struct world *w, unsigned id, uint64_t ns)
 {
 	for (unsigned o = 1; o <= w->nodes; o++) {
+		keep_broken(w, id, o, ns);
 		net_link(w, id, o, false);
 		world_push(w, w->now + ns, ITEM_MEND, id, o, 0);
 	}
@@ -291,16 +310,11 @@ static bool says_nothing(const struct effects *fx)
 	return true;
 }
 
-void fault_stepped(struct world *w, unsigned id, const struct event *ev)
+static void strike_node(struct world *w, unsigned id, unsigned kind)
 {
 	struct node *n = &w->node[id];
-	CHECK(node_is_older(n) || n->engine->table.n_aborted < ABORTED_MAX); /* small_limits.py */
-	bool quiet = ev->type == EV_TICK || ev->type == EV_LINK || ev->type == EV_MISSED ||
-		     ev->type == EV_TAKEN || ev->type == EV_STOP;
-	if (!n->up || (quiet && says_nothing(&w->fx)))
-		return;
 	uint64_t attempt = n->cfg.attempt_ms * MS, lasts = attempt * 9 / 4;
-	enum fault_kind fault = fault_at(w, event_kind(ev), 0, id);
+	enum fault_kind fault = fault_at(w, kind, 0, id);
 	if (fault == FAULT_KINDS)
 		return;
 	variant_node_struck(w, id, fault);
@@ -345,4 +359,20 @@ void fault_stepped(struct world *w, unsigned id, const struct event *ev)
 		break;
 	}
 	trouble_lasts(run.striking, lasts);
+}
+
+void fault_stepped(struct world *w, unsigned id, const struct event *ev)
+{
+	struct node *n = &w->node[id];
+	CHECK(node_is_older(n) || n->engine->table.n_aborted < ABORTED_MAX); /* small_limits.py */
+	bool quiet = ev->type == EV_TICK || ev->type == EV_LINK || ev->type == EV_MISSED ||
+		     ev->type == EV_TAKEN || ev->type == EV_STOP;
+	if (!n->up || (quiet && says_nothing(&w->fx)))
+		return;
+	strike_node(w, id, event_kind(ev));
+}
+
+void fault_agreed(struct world *w, unsigned id, const struct config_msg *m)
+{
+	strike_node(w, id, m == NULL ? POINT_STORED : POINT_LETTER + m->kind);
 }

@@ -199,6 +199,10 @@ static void print_network(struct print *p, struct world *w)
 		for (unsigned to = 1; to <= w->nodes; to++)
 			if (w->clogged_until[from][to] > w->now)
 				print_word(p, w->clogged_until[from][to] << 8 | from << 4 | to);
+	for (unsigned from = 1; from <= w->nodes; from++)
+		for (unsigned to = 1; to <= w->nodes; to++)
+			if (w->broken_until[from][to] > w->now)
+				print_word(p, ~(w->broken_until[from][to] << 8 | from << 4 | to));
 	for (unsigned i = 0; i < PLAN_MAX; i++)
 		if (run.muted[i].until > w->now)
 			PRINT_FIELDS(p, &run.muted[i], until, to);
@@ -206,14 +210,19 @@ static void print_network(struct print *p, struct world *w)
 
 /* ---- clients and judges ---- */
 
+static size_t in_ring(size_t n, size_t max)
+{
+	return n < max ? n : max;
+}
+
 static void print_key(struct print *p, const struct key *k)
 {
 	PRINT_FIELDS(p, k, top, top_adopted);
 	PRINT_FIELDS(p, k, n_released, majority);
-	print_bytes(p, k->released, (k->n_released % RELEASED_MAX) * sizeof *k->released);
-	print_bytes(p, k->granted, (k->n_granted % RELEASED_MAX) * sizeof *k->granted);
+	print_bytes(p, k->released, in_ring(k->n_released, RELEASED_MAX) * sizeof *k->released);
+	print_bytes(p, k->granted, in_ring(k->n_granted, RELEASED_MAX) * sizeof *k->granted);
 	PRINT_FIELDS(p, k, n_showings, told_value);
-	print_bytes(p, k->showing, (k->n_showings % SHOWINGS_MAX) * sizeof *k->showing);
+	print_bytes(p, k->showing, in_ring(k->n_showings, SHOWINGS_MAX) * sizeof *k->showing);
 }
 
 static void print_clients(struct print *p, const struct world *w)

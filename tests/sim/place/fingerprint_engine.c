@@ -104,6 +104,7 @@ static void print_job(struct print *p, const struct engine *e, const struct slot
 static void print_recovery(struct print *p, const struct engine *e)
 {
 	PRINT_FIELDS(p, &e->recovery, slot_state, due_ns);
+	print_word(p, e->recovery.comparing && e->stats.dissolved != e->recovery.dissolved_before);
 	for (unsigned i = 0; i < SLOT_JOBS; i++)
 		print_job(p, e, &e->recovery.jobs[i]);
 	/* A probe or repair that is free goes on counting its rounds when it is used again. */

@@ -22,7 +22,8 @@ enum point_kind {
 	POINT_MSG = 0,     /* + enum msg_type */
 	POINT_REPLY = 16,  /* + type of the request */
 	POINT_LETTER = 32, /* + enum config_msg_kind: control threads agree on the masters */
-	POINT_OP = 40,     /* + enum op_kind; events of a node only, as all that follow */
+	POINT_STORED = 39, /* of that agreement; events of a node only, as all that follow */
+	POINT_OP = 40,     /* + enum op_kind */
 	POINT_EVENT = 50,  /* + enum event_type */
 	POINT_NONE = 63,   /* no fault strikes there */
 	POINT_KINDS = 64,
@@ -94,6 +95,7 @@ const char *plan_parse(const char *text, struct plan *ret);
 struct fate fault_message(struct world *w, unsigned from, unsigned to, const struct msg *m);
 struct fate fault_letter(struct world *w, unsigned from, unsigned to, const struct config_msg *m);
 void fault_stepped(struct world *w, unsigned id, const struct event *ev);
+void fault_agreed(struct world *w, unsigned id, const struct config_msg *m);
 /* No message reaches the node for so long, nor any of its messages another one if @both_ways. */
 void fault_cut_off(struct world *w, unsigned id, bool both_ways, uint64_t ns);
 /* The link between two nodes breaks, and is made again later. */
@@ -282,6 +284,7 @@ struct run {
 	bool is_covered;      /* it was in such a state, and goes on to be compared */
 	bool strayed;         /* and has come to another end than the run before it */
 	bool merged;          /* it has ended in such a state */
+	uint32_t touched;     /* a bit for each node that a fault has struck, or a message of it */
 	uint64_t struck_at;   /* when the last fault struck */
 	jmp_buf failed_check; /* where a failed check ends the run */
 	/* script.c */

@@ -5,7 +5,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-static const char *const letters[] = {[CONFIG_NEWS] = "CONFIG-NEWS",
+static const char *const letters[] = {[POINT_STORED - POINT_LETTER] = "config-stored",
+	[CONFIG_NEWS] = "CONFIG-NEWS",
 	[CONFIG_PREPARE] = "CONFIG-PREPARE",
 	[CONFIG_PROMISE] = "CONFIG-PROMISE",
 	[CONFIG_ACCEPT] = "CONFIG-ACCEPT",
@@ -110,7 +111,7 @@ const char *point_parse(const char *text, struct point *ret)
 		return NULL;
 	if (!parse_kind(&at, ret))
 		return NULL;
-	if (!event && (ret->kind >= POINT_OP || !parse_number(&at, " ", NODES_MAX, &from) ||
+	if (!event && (ret->kind >= POINT_STORED || !parse_number(&at, " ", NODES_MAX, &from) ||
 			      !parse_number(&at, "->", NODES_MAX, &to)))
 		return NULL;
 	if (!parse_number(&at, " #", UINT16_MAX, &nth))

@@ -25,6 +25,7 @@ _Noreturn void check_fail(const char *condition, const char *file, int line)
 static const struct schedule hooks = {.message = fault_message,
 	.letter = fault_letter,
 	.stepped = fault_stepped,
+	.agreed = fault_agreed,
 	.wake = script_wake,
 	.operate = script_operate,
 	.clear = snapshot_clear};

@@ -178,9 +178,8 @@ static void holder_failed(struct world *w, unsigned i, const struct act *a)
 {
 	if (!run.scenario->keeps || run.crowded || run.scenario->older != 0)
 		return;
-	for (unsigned k = 0; k < run.plan->n; k++)
-		if (run.plan->f[k].at.from == a->node || run.plan->f[k].at.to == a->node)
-			return;
+	if (run.touched >> a->node & 1)
+		return;
 	violation(w, RUN_STUCK, "%s: client %u has asked in time, and hears outcome %u",
 		a->what == RELEASE ? "release" : "extend", i, w->client[i].outcome);
 }

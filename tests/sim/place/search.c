@@ -72,8 +72,9 @@ static void found(const struct plan *p, enum verdict_of_run verdict)
 static bool judge(const struct plan *p, enum verdict_of_run verdict)
 {
 	result->runs++;
-	if (verdict == RUN_OK || p->n < result->depth)
-		return verdict == RUN_OK; /* shorter plans have been counted before */
+	/* A shorter plan has been counted before, unless it was merged into a run that passed. */
+	if (verdict == RUN_OK || (p->n < result->depth && result->found > 0))
+		return verdict == RUN_OK;
 	found(p, verdict);
 	return false;
 }
@@ -141,7 +142,13 @@ static unsigned state_bits(unsigned points)
 /* Tries every plan that goes on from @p with @more faults. */
 static void extend_plan(struct plan *p, unsigned more)
 {
-	bool passed = judge(p, run_plan(p));
+	enum verdict_of_run verdict = run_plan(p);
+	if (verdict == RUN_OK && run.struck != p->n) {
+		(void)snprintf(
+			violation_text, sizeof violation_text, "plan: a fault never strikes");
+		verdict = RUN_CRASHED;
+	}
+	bool passed = judge(p, verdict);
 	if (p->n == 0)
 		result->points = run.points;
 	if (!passed || more == 0 || is_over())

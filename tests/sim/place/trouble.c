@@ -105,5 +105,7 @@ uint64_t trouble_print(const struct world *w)
 		if (waited_for || excuses)
 			print = hash_mix(print, t->end);
 	}
+	if (run.scenario->keeps && !run.crowded) /* holder_failed() excuses these nodes */
+		print = hash_mix(print, run.touched);
 	return print + run.leases_late_ns;
 }

@@ -1,0 +1,30 @@
+"""Faults strike where their plan says, and last as long. PLACE names the program."""
+import os
+import re
+import subprocess
+import unittest
+
+
+def place(scenario: str, *words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([os.environ["PLACE"], "--scenario", scenario, *words], capture_output=True, text=True,
+                          timeout=300, check=False)
+
+
+class Faults(unittest.TestCase):
+    def test_the_end_of_a_short_fault_does_not_end_a_long_one(self) -> None:
+        """The script takes the power of node 1 for 500 ms."""
+        for fault in "node 1 CONFIRM #1:hears-not", "node 1 CONFIRM #1:unlinked", "CONFIRM 2->1 #1:deaf":
+            trace = place("unpowered", "--faults", fault, "--trace").stdout
+            heard_us = [float(us) for us in re.findall(r"([\d.]+) us  \d -> 1 ", trace)]
+            self.assertGreater(max(b - a for a, b in zip(heard_us, heard_us[1:])), 500_000, fault)
+
+    def test_nodes_die_between_the_steps_of_a_change(self) -> None:
+        done = place("remove", "--faults", "node 2 config-stored #1:crash, node 1 CONFIG-ACCEPTED #1:crash", "--trace")
+        self.assertEqual((done.returncode, done.stdout.count("***")), (0, 2))
+
+    def test_a_search_after_a_fault_that_never_strikes_does_not_pass(self) -> None:
+        self.assertEqual(place("remove", "--after", "node 2 lock #99:crash", "--depth", "2").returncode, 4)
+
+
+if __name__ == "__main__":
+    unittest.main()
