@@ -9,10 +9,11 @@
 
 #include "client/internal.h"
 
-enum { FILES = 3 };
+enum { CACERT, CERT, KEY, FILES };
 
 struct encryption {
-	char *paths[FILES]; /* cacert, cert, key; NULL: none */
+	char *paths[FILES];  /* NULL: none */
+	bool is_pipe[FILES]; /* read once: a second open may wait for ever */
 	struct stat seen[FILES];
 	char *server_name;
 	bool insecure;
@@ -66,8 +67,8 @@ enum locker_outcome encryption_new(const struct locker_security *s, struct encry
 	if (!e)
 		return LOCKER_MEMORY;
 	e->insecure = s->insecure;
-	if (!copy(s->cacert, &e->paths[0]) || !copy(s->cert, &e->paths[1]) ||
-		!copy(s->key, &e->paths[2]) || !copy(s->server_name, &e->server_name)) {
+	if (!copy(s->cacert, &e->paths[CACERT]) || !copy(s->cert, &e->paths[CERT]) ||
+		!copy(s->key, &e->paths[KEY]) || !copy(s->server_name, &e->server_name)) {
 		encryption_free(e);
 		return LOCKER_MEMORY;
 	}
@@ -96,23 +97,30 @@ const char *encryption_prepare(struct encryption *e)
 	struct stat now[FILES] = {0};
 	bool changed = !e->context;
 
+	if (!e->context && (e->is_pipe[CACERT] || e->is_pipe[CERT] || e->is_pipe[KEY]))
+		return e->why;
 	for (size_t i = 0; i < FILES; i++) {
 		if (e->paths[i] && stat(e->paths[i], &now[i]) < 0)
 			now[i] = (struct stat){0};
-		changed |= !is_same(&now[i], &e->seen[i]);
+		else if (e->paths[i])
+			e->is_pipe[i] = S_ISFIFO(now[i].st_mode) || S_ISCHR(now[i].st_mode);
+		changed |= !e->is_pipe[i] && !is_same(&now[i], &e->seen[i]);
 	}
 	if (!changed)
 		return NULL;
-	const struct tls_client files = {.cacert = e->paths[0],
-		.cert = e->paths[1],
-		.key = e->paths[2],
+	const struct tls_client files = {.cacert = e->paths[CACERT],
+		.cert = e->paths[CERT],
+		.key = e->paths[KEY],
 		.insecure = e->insecure,
-		.resume = true};
+		.resume = true,
+		.shown = e->is_pipe[CERT] || e->is_pipe[KEY] ? e->context : NULL,
+		.believed = e->is_pipe[CACERT] ? e->context : NULL};
 	struct tls_context *made = tls_client_new(&files, e->why);
 	/* A certificate and its key come one after the other: what was good goes on until then. */
 	if (!made)
 		return e->context ? NULL : e->why;
-	if (e->context && is_good_now(e->context) && !is_good_now(made)) {
+	if (e->context && is_good_now(e->context) &&
+		(!is_good_now(made) || tls_loses_issuer(e->context, made))) {
 		tls_context_unref(made);
 		return NULL;
 	}
@@ -130,14 +138,16 @@ bool encryption_begin(struct conn *conn)
 	const struct encryption *e = c->encryption;
 	char address[ADDRESS_MAX_BYTES], *host = address, *port;
 
-	memcpy(address, c->nodes[conn->node].address, sizeof address);
-	(void)address_split(address, &host, &port);
+	(void)snprintf(address, sizeof address, "%s",
+		e->server_name ? e->server_name : c->nodes[conn->node].address);
+	if (!e->server_name)
+		(void)address_split(address, &host, &port);
 	/* Neither the interface of an IPv6 address nor the dot of the root is part of the name. */
 	host[strcspn(host, "%")] = '\0';
 	size_t n = strlen(host);
 	if (n > 1 && host[n - 1] == '.')
 		host[n - 1] = '\0';
-	conn->tls = tls_dial(e->context, conn->fd, e->server_name ? e->server_name : host);
+	conn->tls = tls_dial(e->context, conn->fd, host);
 	return conn->tls != NULL;
 }
 

@@ -115,6 +115,11 @@ void conn_receive(struct conn *conn)
 		ssize_t n = conn_read(conn, room, READ_BYTES);
 		if (n == -EAGAIN)
 			return;
+		/* TLS 1.3 refuses the certificate of a client after the client's handshake. */
+		if (n == -EPROTO && conn->lane == LANE_PULSE && conn->state == CONN_GREETING) {
+			conn_fail(conn, LOCKER_REFUSED, "refused TLS");
+			return;
+		}
 		if (n <= 0) {
 			conn_fail(conn, n == -EPROTO ? LOCKER_PROTOCOL : LOCKER_CONNECT, "%s",
 				n < 0 ? conn_error(conn, (int)n) : "the connection was closed");

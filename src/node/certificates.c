@@ -8,11 +8,23 @@ enum { RSA_MAX_BITS = 2048 };
 
 /* A node that does not run any more cannot take over a better certificate, so one that has ended is
  * refused only in favour of one that has not. */
-static bool is_worse(
-	const struct certificates *c, const struct tls_context *next, const struct clocks *now)
+static bool is_worse(const struct certificates *c, const struct tls_context *next,
+	const struct clocks *now, char *why)
 {
-	return c->context != NULL && tls_dates_hold(tls_own_dates(c->context), now) &&
-	       !tls_dates_hold(tls_own_dates(next), now);
+	if (c->context == NULL || !tls_dates_hold(tls_own_dates(c->context), now))
+		return false;
+	if (!tls_dates_hold(tls_own_dates(next), now))
+		(void)snprintf(why, TLS_WHY_BYTES,
+			"the certificate in %s is not good now, by its dates, by those of one "
+			"behind it or by this machine's clock",
+			c->server.cert);
+	else if (tls_loses_issuer(c->context, next))
+		(void)snprintf(why, TLS_WHY_BYTES,
+			"%s lacks the CA that has signed its certificate: take the full chain",
+			c->server.cert);
+	else
+		return false;
+	return true;
 }
 
 /* Such files count all the same: the other lists may revoke somebody. */
@@ -24,22 +36,14 @@ static void warn_of_missing_lists(const struct tls_server *files, const struct t
 			 "refused: "
 			 "add a list for each CA, also an empty one",
 			files->crl, missing, files->cacert);
+	if (files->crl == NULL && tls_crl_dates(context).until != 0)
+		log_warn("the list of revoked certificates in %s does not count: "
+			 "name that file in tls-crl, too",
+			files->cacert);
 }
 
-static bool load(void *arg, const struct clocks *now, char *why)
+static void take_over(struct certificates *c, struct tls_context *next)
 {
-	struct certificates *c = arg;
-	struct tls_context *next = tls_server_new(&c->server, why);
-	if (next == NULL)
-		return false;
-	if (is_worse(c, next, now)) {
-		(void)snprintf(why, TLS_WHY_BYTES,
-			"the certificate in %s is not good now, by its dates or by this machine's "
-			"clock",
-			c->server.cert);
-		tls_context_unref(next);
-		return false;
-	}
 	if (tls_rsa_bits(next) > RSA_MAX_BITS)
 		log_warn("%s is an RSA key of %d bits, with which a handshake takes many times as "
 			 "long as with ECDSA (P-256): when all clients come at once, they wait",
@@ -49,11 +53,40 @@ static bool load(void *arg, const struct clocks *now, char *why)
 	c->context = next;
 	c->own = (struct tls_expiry){.path = c->server.cert, .dates = tls_own_dates(next)};
 	c->ca = (struct tls_expiry){.path = c->server.cacert, .dates = tls_ca_dates(next)};
-	c->crl = (struct tls_expiry){
-		.path = c->server.crl, .revokes = true, .dates = tls_crl_dates(next)};
+	if (c->server.crl != NULL)
+		c->crl = (struct tls_expiry){
+			.path = c->server.crl, .revokes = true, .dates = tls_crl_dates(next)};
 	atomic_store_explicit(&c->counts->cert_until, c->own.dates.until, memory_order_relaxed);
 	atomic_store_explicit(&c->counts->ca_until, c->ca.dates.until, memory_order_relaxed);
-	return true;
+}
+
+/* A revocation must not wait for the node's own certificate. */
+static void load_beside_the_old_certificate(struct certificates *c)
+{
+	char why[TLS_WHY_BYTES];
+	struct tls_server files = c->server;
+	files.shown = c->context;
+	struct tls_context *next = tls_server_new(&files, why);
+	if (next == NULL)
+		return;
+	take_over(c, next);
+	log_info("the files about certificates of clients are in force; only %s and its key wait",
+		files.cert);
+}
+
+static bool load(void *arg, const struct clocks *now, char *why)
+{
+	struct certificates *c = arg;
+	struct tls_context *next = tls_server_new(&c->server, why);
+	if (next != NULL && !is_worse(c, next, now, why)) {
+		take_over(c, next);
+		return true;
+	}
+	tls_context_unref(next);
+	bool tried_before = c->files.wrong_at != 0;
+	if (c->context != NULL && c->server.cacert != NULL && !tried_before)
+		load_beside_the_old_certificate(c);
+	return false;
 }
 
 bool certificates_begin(struct certificates *c, const struct tls_server *server,

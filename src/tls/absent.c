@@ -45,6 +45,11 @@ struct tls_dates tls_own_dates(const struct tls_context *c)
 	return (struct tls_dates){0};
 }
 
+bool tls_loses_issuer(const struct tls_context *old, const struct tls_context *next)
+{
+	return false;
+}
+
 int tls_rsa_bits(const struct tls_context *c)
 {
 	return 0;

@@ -100,11 +100,19 @@ bool context_show(struct tls_context *c, const char *cert, const char *key, char
 	return true;
 }
 
+static bool show_or_keep(struct tls_context *c, const char *cert, const char *key,
+	const struct tls_context *shown, char *why)
+{
+	return shown != NULL ? context_keep_shown(c, shown, why) : context_show(c, cert, key, why);
+}
+
 bool context_believe(struct tls_context *c, const char *cacert, char *why)
 {
 	if (cacert == NULL && SSL_CTX_set_default_verify_paths(c->ssl) == 1)
 		return true;
-	if (cacert != NULL && SSL_CTX_load_verify_file(c->ssl, cacert) == 1)
+	/* OpenSSL is content with a list of revoked certificates. */
+	if (cacert != NULL && SSL_CTX_load_verify_file(c->ssl, cacert) == 1 &&
+		tls_ca_dates(c).until != 0)
 		return true;
 	return fail(why, "no certificate of a CA can be read from",
 		cacert != NULL ? cacert : "this machine's store");
@@ -164,7 +172,7 @@ struct tls_context *tls_server_new(const struct tls_server *files, char *why)
 		return NULL;
 	bool good = context_may_read(files->cert, why) && context_may_read(files->key, why) &&
 		    context_may_read(files->cacert, why) && context_may_read(files->crl, why) &&
-		    context_show(c, files->cert, files->key, why) &&
+		    show_or_keep(c, files->cert, files->key, files->shown, why) &&
 		    (files->ask != TLS_ASK_NOBODY || tickets_begin(c, files->secret, why)) &&
 		    (files->cacert == NULL || context_believe(c, files->cacert, why)) &&
 		    (files->crl == NULL || forbid(c, files->crl, why));
@@ -198,8 +206,12 @@ struct tls_context *tls_client_new(const struct tls_client *files, char *why)
 	struct tls_context *c = context_new(why);
 	if (c == NULL)
 		return NULL;
-	bool good = (files->insecure || context_believe(c, files->cacert, why)) &&
-		    (files->cert == NULL || context_show(c, files->cert, files->key, why));
+	if (files->believed != NULL)
+		SSL_CTX_set1_cert_store(c->ssl, SSL_CTX_get_cert_store(files->believed->ssl));
+	bool good = (files->insecure || files->believed != NULL ||
+			    context_believe(c, files->cacert, why)) &&
+		    (files->cert == NULL ||
+			    show_or_keep(c, files->cert, files->key, files->shown, why));
 	if (!good) {
 		tls_context_unref(c);
 		return NULL;

@@ -66,6 +66,10 @@ bool context_may_read(const char *path, char *why);
 bool context_show(struct tls_context *c, const char *cert, const char *key, char *why);
 bool context_believe(struct tls_context *c, const char *cacert, char *why);
 
+/* ---- renewal.c ---- */
+/* Show the certificate that @old shows. False, and @why: out of memory. */
+bool context_keep_shown(struct tls_context *c, const struct tls_context *old, char *why);
+
 /* ---- bytes.c ---- */
 /* For context_new(). NULL: out of memory. */
 BIO_METHOD *bytes_new(void);

@@ -221,7 +221,13 @@ static bool check_own(struct tls_context *c, const struct tls_nodes *files, char
 	if (good)
 		X509_STORE_CTX_set_flags(chain, X509_V_FLAG_NO_CHECK_TIME);
 	good = good && X509_verify_cert(chain) == 1;
-	if (!good)
+	if (!good && chain != NULL &&
+		X509_STORE_CTX_get_error(chain) == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT)
+		(void)snprintf(why, TLS_WHY_BYTES,
+			"the CA in %.200s is no root: take a root that is only for nodes, because "
+			"each CA below it can certify one",
+			files->cacert);
+	else if (!good)
 		(void)snprintf(why, TLS_WHY_BYTES,
 			"no CA in %.120s has signed %.120s, so no other node would believe it: %s",
 			files->cacert, files->cert,

@@ -54,6 +54,7 @@ static void list_names(const X509 *cert, char *ret, size_t bytes)
 			add_name(ret, bytes, (const char *)ASN1_STRING_get0_data(s),
 				(size_t)ASN1_STRING_length(s));
 		else if (name->type == GEN_IPADD &&
+			 (ASN1_STRING_length(s) == 4 || ASN1_STRING_length(s) == 16) &&
 			 inet_ntop(ASN1_STRING_length(s) == 4 ? AF_INET : AF_INET6,
 				 ASN1_STRING_get0_data(s), number, sizeof number) != NULL)
 			add_name(ret, bytes, number, strlen(number));
@@ -85,6 +86,8 @@ static void explain_verdict(struct tls *t, int verdict, const X509 *cert)
 		explain_name(t, cert, why, sizeof why);
 		break;
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+		(void)snprintf(why, sizeof why, "its CA in cacert is no root: add the root");
+		break;
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
 	case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
 	case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:

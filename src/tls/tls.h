@@ -35,6 +35,7 @@ struct tls_server {
 	const char *crl;        /* those of them that are revoked; NULL: none */
 	const char *secret; /* of the cluster, whose nodes take one another's tickets; NULL: none */
 	enum tls_ask ask;
+	const struct tls_context *shown; /* if set, @cert and @key are not read but taken from it */
 };
 
 /* Of a client. */
@@ -43,6 +44,8 @@ struct tls_client {
 	const char *cert, *key; /* the client's own; NULL: none */
 	bool insecure;          /* believe any node */
 	bool resume;            /* keep the last session, and offer it to the next node: quicker */
+	const struct tls_context *shown;    /* as in struct tls_server */
+	const struct tls_context *believed; /* the same for @cacert */
 };
 
 /* Of a node towards other nodes, which know one secret or show certificates of one CA. */
@@ -71,6 +74,10 @@ struct tls_dates {
 /* Of what @c shows: its certificate, or one between it and its CA that ends earlier.
  * While one of them has not begun, @from is the latest beginning. */
 struct tls_dates tls_own_dates(const struct tls_context *c);
+/* True if @next does not show the CA that has signed its certificate, and @old hints that it has
+ * to: @old shows that CA, or @next still shows the CA of the old certificate. Roots do not count.
+ */
+bool tls_loses_issuer(const struct tls_context *old, const struct tls_context *next);
 /* Bits of the RSA key that @c has; 0: another kind of key. */
 int tls_rsa_bits(const struct tls_context *c);
 /* Of the CAs that @c believes: the one that ends first. */

@@ -1,7 +1,9 @@
 """Certificates for tests: good ones from tools/certs, and those that have to be refused."""
 import os
+import pathlib
 import subprocess
 import tempfile
+import unittest
 
 TOOL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/certs")
 LONG_AGO = "20200101000000Z", "20200201000000Z"
@@ -64,6 +66,22 @@ class Certs:
 
     def replace(self, name, source):
         """@source takes the place of @name at once, as a careful program does it."""
-        with open(source, "rb") as old, open(self(name) + ".new", "wb") as new:
-            new.write(old.read())
-        os.replace(self(name) + ".new", self(name))
+        self.join(name, source)
+
+    def join(self, name: str, *sources: str) -> str:
+        """The same for several files, one behind the other. Returns the path of @name."""
+        pathlib.Path(self(name + ".new")).write_bytes(b"".join(pathlib.Path(path).read_bytes() for path in sources))
+        os.replace(self(name + ".new"), self(name))
+        return self(name)
+
+    def intermediate(self, case: unittest.TestCase, name: str, *words: str) -> "Certs":
+        """A CA below this one, which keeps its certificate as NAME.crt."""
+        sub = Certs(case)
+        pathlib.Path(self("sub.ext")).write_text("basicConstraints=critical,CA:TRUE\n")
+        sub.openssl("req", "-new", "-key", "ca.key", "-subj", f"/CN={name}", "-out", self("sub.csr"))
+        self.openssl("x509", "-req", "-CA", "ca.crt", "-CAkey", "ca.key", "-in", "sub.csr", "-extfile", "sub.ext",
+                     "-days", "9", "-out", f"{name}.crt")
+        sub.replace("ca.crt", self(f"{name}.crt"))
+        os.unlink(sub("node.crt"))
+        sub.make(*words)
+        return sub

@@ -36,6 +36,7 @@ foreach t : [
     ['addresses', 360, true],
     ['users', 360, true],
     ['tls_nodes', 360, true, ['WhoGetsIn', 'Start'], not openssl.found()],
+    ['tls_renewals', 360, true, [], not openssl.found()],
     ['saved_leases', 360, true],
     ['nodes_check', 360, true],
     ['top', 360, true],

@@ -323,31 +323,19 @@ class ClientCertificates(TlsCase):
         eventually(lambda: self.refused(node, "other.example.net"), "it is revoked")
         cluster.close()
 
-    def join(self, name, *paths):
-        text = "".join(pathlib.Path(path).read_text("ascii") for path in paths)
-        pathlib.Path(self.certs(name)).write_text(text, "ascii")
-        return self.certs(name)
-
     def test_a_ca_can_be_revoked_too(self):
         """Of a department, say, which has lost its key: nobody comes by what it has signed."""
-        sub = Certs(self)
-        with open(self.certs("sub.ext"), "w", encoding="ascii") as file:
-            file.write("basicConstraints=critical,CA:TRUE\n")
-        sub.openssl("req", "-new", "-key", "ca.key", "-subj", "/CN=department", "-out", self.certs("sub.csr"))
-        self.certs.openssl("x509", "-req", "-CA", "ca.crt", "-CAkey", "ca.key", "-in", "sub.csr", "-extfile", "sub.ext",
-                           "-days", "9", "-out", "sub.crt")
-        sub.replace("ca.crt", self.certs("sub.crt"))
-        sub.make("--client", "kit", "--client", "gone", "--revoke", "gone")
+        sub = self.certs.intermediate(self, "sub", "--client", "kit", "--client", "gone", "--revoke", "gone")
         for kind in ("crt", "key"):
             self.certs.replace(f"kit.{kind}", sub(f"kit.{kind}"))
         self.certs.make("--revoke", "gone.example.net")
         cluster = self.cluster(tls_clients="require",
-                               tls_cacert=self.join("both.crt", self.certs("ca.crt"), sub("ca.crt")),
-                               tls_crl=self.join("both.crl", self.certs("ca.crl"), sub("ca.crl")))
+                               tls_cacert=self.certs.join("both.crt", self.certs("ca.crt"), sub("ca.crt")),
+                               tls_crl=self.certs.join("both.crl", self.certs("ca.crl"), sub("ca.crl")))
         self.assertFalse(self.refused(cluster[1], "kit"))
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))
         self.certs.make("--revoke", "sub")
-        self.join("both.crl", self.certs("ca.crl"), sub("ca.crl"))
+        self.certs.join("both.crl", self.certs("ca.crl"), sub("ca.crl"))
         cluster[1].send_signal(signal.SIGHUP)
         eventually(lambda: self.refused(cluster[1], "kit"), "its CA is revoked")
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))
@@ -360,13 +348,13 @@ class ClientCertificates(TlsCase):
         for kind in ("crt", "key"):
             self.certs.replace(f"kit.{kind}", new(f"kit.{kind}"))
         cluster = self.cluster(tls_clients="require",
-                               tls_cacert=self.join("both.crt", self.certs("ca.crt"), new("ca.crt")),
-                               tls_crl=self.join("both.crl", self.certs("ca.crl"), new("ca.crl")))
+                               tls_cacert=self.certs.join("both.crt", self.certs("ca.crt"), new("ca.crt")),
+                               tls_crl=self.certs.join("both.crl", self.certs("ca.crl"), new("ca.crl")))
         self.assertFalse(self.refused(cluster[1], "kit"))
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))
         self.assertTrue(self.refused(cluster[1], "gone.example.net"))
         self.assertNotIn("has no list", cluster[1].log())
-        self.join("both.crl", self.certs("ca.crl"))
+        self.certs.join("both.crl", self.certs("ca.crl"))
         eventually(lambda: "has no list for 1 of the CAs" in cluster[1].log(), "the log tells of the missing list")
         self.assertTrue(self.refused(cluster[1], "kit"))
         self.assertFalse(self.refused(cluster[1], "ci.example.net"))

@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Files for TLS that are renewed badly, or come through pipes: holders and waiters keep what they have."""
+import os
+import pathlib
+import re
+import signal
+import subprocess
+
+from certs import FAR_AHEAD, Certs
+from harness import LOCKER_CLI, LOCKERD, eventually, main, put_away
+from test_tls_clients import OWN_HOST, TlsCase
+
+
+class Renewals(TlsCase):
+    certs_words = ("--client", "ci")
+
+    def start(self, **options: str) -> None:
+        self.node = self.cluster(threads=1, **options)[1]
+
+    def start_asking(self, **options: str) -> None:
+        self.start(tls_clients="require", tls_cacert=self.certs.join("clients.crt", self.certs("ca.crt")), **options)
+
+    def reload(self) -> str:
+        """What the node logs about it."""
+        known = len(self.node.log())
+        self.node.send_signal(signal.SIGHUP)
+        eventually(lambda: re.search("crt read again|stays in force", self.node.log()[known:]), "it is read")
+        return self.node.log()[known:]
+
+    def spawn(self, *words: str, **files: str) -> subprocess.Popen[str]:
+        files = {"cacert": "ca.crt", "cert": "ci.crt", "key": "ci.key", **files}
+        options = [word for option, name in files.items() for word in (f"--{option}", self.certs(name))]
+        process = subprocess.Popen([LOCKER_CLI, "--node", self.node.tls_address, *options, *words], text=True,
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.addCleanup(put_away, process)
+        return process
+
+    def complaint(self, *words: str, **files: str) -> str:
+        """Of a new client; empty if it is served."""
+        process = self.spawn(*words, "nodes", **files)
+        errors = process.communicate(timeout=30)[1]
+        self.assertEqual(process.returncode == 0, errors == "", errors)
+        return errors
+
+    def hold(self, **files: str) -> subprocess.Popen[str]:
+        run = self.spawn("run", "job", "--ttl", "20s", "--", "sh", "-c", "echo held; read end", **files)
+        self.assertEqual(run.stdout.readline(), "held\n")
+        return run
+
+    def assertReconnects(self, run: subprocess.Popen[str]) -> None:
+        with self.node.client() as admin:
+            own = admin.cmd("CLIENT", "ID")
+            for number in set(map(int, re.findall(rb"(?m)^id=(\d+)", admin.cmd("CLIENT", "LIST")))) - {own}:
+                admin.cmd("CLIENT", "KILL", "ID", number)
+            self.assertEqual((run.communicate("\n", timeout=30)[1], run.returncode), ("", 0))
+            self.assertIsNone(admin.cmd("READ", "job"))
+
+    def pipe(self, name: str) -> str:
+        """Gives the content of that file once."""
+        path = self.certs(name + ".pipe")
+        os.mkfifo(path)
+        self.addCleanup(put_away, subprocess.Popen(["cp", self.certs(name), path]))
+        return path
+
+    def install(self, name: str, signer: Certs, *chain: Certs) -> None:
+        self.certs.join(f"{name}.crt", signer(f"{name}.crt"), *(ca("ca.crt") for ca in chain))
+        self.certs.join(f"{name}.key", signer(f"{name}.key"))
+
+    def test_a_node_keeps_its_chain_until_the_next_is_whole(self) -> None:
+        first, second = (self.certs.intermediate(self, name, "--node", OWN_HOST) for name in ("first", "second"))
+        self.install("node", first, first)
+        self.start()
+        for broken in (first,), (second, first):
+            self.install("node", *broken)
+            self.assertIn("take the full chain", self.reload())
+            self.assertEqual(self.complaint(), "")
+        self.install("node", second, second)
+        self.assertIn("read again", self.reload())
+        self.assertEqual(self.complaint(), "")
+
+    def test_a_root_may_leave_the_chain(self) -> None:
+        leaf = self.certs.join("leaf.crt", self.certs("node.crt"))
+        self.install("node", self.certs, self.certs)
+        self.start()
+        self.certs.join("node.crt", leaf)
+        self.assertIn("read again", self.reload())
+
+    def test_a_holder_keeps_its_chain_too(self) -> None:
+        sub = self.certs.intermediate(self, "sub", "--client", "ci")
+        self.install("ci", sub, sub)
+        self.start_asking()
+        run = self.hold()
+        self.install("ci", sub)
+        self.assertReconnects(run)
+
+    def test_a_revocation_does_not_wait_for_the_certificate_of_the_node(self) -> None:
+        self.certs.make("--client", "gone", "--client", "kept", "--revoke", "gone")
+        self.start_asking(tls_crl=self.certs("ca.crl"))
+        self.certs.make_dated("node", *FAR_AHEAD)
+        self.certs.make("--revoke", "ci")
+        self.assertIn("is not good now", self.reload())
+        self.assertIn("revoked", self.complaint())
+        self.assertEqual(self.complaint(cert="kept.crt", key="kept.key"), "")
+
+    def test_a_list_is_no_ca_and_counts_only_as_tls_crl(self) -> None:
+        self.certs.make("--client", "gone", "--revoke", "gone")
+        self.certs.age_list()
+        self.start_asking()
+        self.certs.join("clients.crt", self.certs("ca.crl"))
+        self.assertIn("no certificate of a CA", self.reload())
+        self.certs.join("clients.crt", self.certs("ca.crt"), self.certs("ca.crl"))
+        self.assertIn("name that file in tls-crl", self.reload())
+        self.assertEqual(self.complaint(), "")
+        self.assertNotIn("it still counts", self.node.log())
+
+    def test_a_waiter_stays_when_its_certificate_opens_no_new_connection(self) -> None:
+        """Danger: the library takes the refusal of its pulse for the death of the node."""
+        self.start_asking()
+        stranger = Certs(self)
+        with self.node.client() as holder:
+            self.granted(holder.cmd("LOCK", "job", "first", 60000))
+            waiter = self.spawn("run", "job", "--wait", "50s", "--", "echo", "served")
+            self.node.wait_waiters(1)
+            self.certs.join("clients.crt", stranger("ca.crt"))
+            self.reload()
+            eventually(lambda: self.node.info("tls_handshakes_failed") >= 2, "two pulses are refused")
+            holder.cmd("RELEASE", "job", "first")
+        self.assertEqual(waiter.communicate(timeout=30)[0], "served\n")
+
+    def test_a_pipe_is_not_opened_twice(self) -> None:
+        self.start_asking()
+        run = self.hold(key=self.pipe("ci.key"))
+        self.certs.join("ca.crt", self.certs("ca.crt"))
+        self.assertReconnects(run)
+
+    def test_files_are_renewed_beside_a_pipe(self) -> None:
+        self.start_asking()
+        other = Certs(self, "--client", "ci")
+        run = self.hold(cacert=self.pipe("ca.crt"))
+        self.install("ci", other)
+        self.certs.join("clients.crt", other("ca.crt"))
+        self.reload()
+        self.assertReconnects(run)
+
+    def test_a_ca_that_is_no_root_is_called_so(self) -> None:
+        sub = self.certs.intermediate(self, "sub", "--node", OWN_HOST, "--peer", "1.prod")
+        self.install("node", sub)
+        self.start()
+        self.assertIn("add the root", self.complaint(cacert=sub("ca.crt")))
+        pathlib.Path(sub("conf")).write_text(
+            f"id 1\ncluster prod\npeer-cert {sub('1.prod.locker.crt')}\npeer-key {sub('1.prod.locker.key')}\n"
+            f"peer-cacert {sub('ca.crt')}\n")
+        done = subprocess.run([LOCKERD, "--check-config", sub("conf")], capture_output=True, text=True, timeout=30)
+        self.assertIn("is no root", done.stderr)
+
+    def test_a_name_may_end_with_the_dot_of_the_root(self) -> None:
+        self.start()
+        self.assertEqual(self.complaint("--sni", "localhost."), "")
+
+    def test_an_address_of_one_byte_is_not_read_as_sixteen(self) -> None:
+        self.certs.make_dated("node", "20200101000000Z", FAR_AHEAD[0], alternative="DER:300387010a")
+        self.start()
+        self.assertIn("but nobody", self.complaint())
+
+
+if __name__ == "__main__":
+    main()
