@@ -232,13 +232,17 @@ endif
 by_tls = openssl.found() ? ['locker_ask', 'locker_borrow', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_observer', 'locker_update'] : []
 # A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
 computing = ['arena', 'engine_peek', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
+# Runs and first seed. All 400 in one test come near its time limit on a slow machine.
+seed_ranges = {'': ['200', '1'], '_more': ['200', '201']}
 unit_programs = {} # for tests/sim/unit
 foreach t : unit_tests
     is_script = t[1].length() == 1 and t[0] not in computing
     program = executable('test_' + t[0], t[1], dependencies: [cmocka] + t[2], include_directories: inc,
         override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
     unit_programs += {t[0]: {'program': program, 'dependencies': [cmocka] + t[2]}}
-    test(t[0], program, suite: 'unit', timeout: 120, priority: t[0] in computing ? 1 : 0)
+    foreach suffix, args : t[0] == 'random_cluster' ? seed_ranges : {'': []}
+        test(t[0] + suffix, program, args: args, suite: 'unit', timeout: 120, priority: t[0] in computing ? 1 : 0)
+    endforeach
     if t[0] in by_tls
         test(t[0] + '_by_tls', program, suite: 'unit', timeout: 120, depends: certs,
             env: {'LOCKER_TEST_BY_TLS': meson.current_build_dir()})
