@@ -6,9 +6,11 @@
  * that do not read would take all of them. */
 #include <errno.h>
 #include <poll.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "io/internal.h"
 
 enum { EVENTS_MAX = 64 };
@@ -26,14 +28,17 @@ void full_sockets_fini(struct io *io)
 	io->full.fd = -1;
 }
 
-bool full_sockets_add(struct io *io, struct conn *c)
+void full_sockets_add(struct io *io, struct conn *c)
 {
 	struct epoll_event event = {.events = EPOLLOUT, .data.ptr = c};
-	if (epoll_ctl(io->full.fd, EPOLL_CTL_ADD, c->fd, &event) != 0)
-		return false;
+	if (epoll_ctl(io->full.fd, EPOLL_CTL_ADD, c->fd, &event) != 0) {
+		log_warn("%s closed: cannot wait for room in its socket: %s", c->link.addr,
+			strerror(errno));
+		conn_close(io, c, false);
+		return;
+	}
 	io->full.n++;
 	c->send_busy = true;
-	return true;
 }
 
 void full_sockets_remove(struct io *io, struct conn *c)

@@ -186,8 +186,8 @@ void uring_completed(struct io *io, const struct ring_cqe *cqe);
 /* ---- full_sockets.c ---- */
 int full_sockets_init(struct io *io);
 void full_sockets_fini(struct io *io);
-/* The link is send_busy until its socket has room or fails. False: the kernel has no memory. */
-bool full_sockets_add(struct io *io, struct conn *c);
+/* The link is send_busy until its socket has room or fails. It is closed if the kernel refuses. */
+void full_sockets_add(struct io *io, struct conn *c);
 void full_sockets_remove(struct io *io, struct conn *c);
 /* Before each enter. False: the ring takes no request now. */
 bool full_sockets_poll(struct io *io);

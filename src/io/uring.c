@@ -202,8 +202,8 @@ static void send_done(struct io *io, const struct ring_cqe *cqe)
 	c->in_flight--;
 	if (cqe->res != -EAGAIN || c->state > CONN_FLUSHING)
 		stream_sent(io, c, cqe->res);
-	else if (!full_sockets_add(io, c))
-		stream_sent(io, c, -ENOMEM);
+	else
+		full_sockets_add(io, c);
 }
 
 void uring_completed(struct io *io, const struct ring_cqe *cqe)
