@@ -108,6 +108,11 @@ const char *encryption_prepare(struct encryption *e)
 	}
 	if (!changed)
 		return NULL;
+	if (!e->context && e->is_pipe[KEY] && now[KEY].st_dev == now[CERT].st_dev &&
+		now[KEY].st_ino == now[CERT].st_ino) {
+		(void)snprintf(e->why, sizeof e->why, "certificate and key need a pipe each");
+		return e->why;
+	}
 	const struct tls_client files = {.cacert = e->paths[CACERT],
 		.cert = e->paths[CERT],
 		.key = e->paths[KEY],
@@ -119,11 +124,12 @@ const char *encryption_prepare(struct encryption *e)
 	/* A certificate and its key come one after the other: what was good goes on until then. */
 	if (!made)
 		return e->context ? NULL : e->why;
-	if (e->context && is_good_now(e->context) &&
-		(!is_good_now(made) || tls_loses_issuer(e->context, made))) {
+	if (e->context && is_good_now(e->context) && !is_good_now(made)) {
 		tls_context_unref(made);
 		return NULL;
 	}
+	if (e->context)
+		(void)tls_complete_chain(made, e->context);
 	tls_context_unref(e->context);
 	e->context = made;
 	memcpy(e->seen, now, sizeof now);

@@ -18,7 +18,7 @@ static bool is_worse(const struct certificates *c, const struct tls_context *nex
 			"the certificate in %s is not good now, by its dates, by those of one "
 			"behind it or by this machine's clock",
 			c->server.cert);
-	else if (tls_loses_issuer(c->context, next))
+	else if (tls_chain_is_stale(next, c->context))
 		(void)snprintf(why, TLS_WHY_BYTES,
 			"%s lacks the CA that has signed its certificate: take the full chain",
 			c->server.cert);
@@ -79,6 +79,10 @@ static bool load(void *arg, const struct clocks *now, char *why)
 	struct certificates *c = arg;
 	struct tls_context *next = tls_server_new(&c->server, why);
 	if (next != NULL && !is_worse(c, next, now, why)) {
+		if (c->context != NULL && tls_complete_chain(next, c->context))
+			log_warn("%s lacks a CA of its chain, which is kept from the file before "
+				 "until the node stops: take the full chain",
+				c->server.cert);
 		take_over(c, next);
 		return true;
 	}

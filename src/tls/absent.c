@@ -45,7 +45,12 @@ struct tls_dates tls_own_dates(const struct tls_context *c)
 	return (struct tls_dates){0};
 }
 
-bool tls_loses_issuer(const struct tls_context *old, const struct tls_context *next)
+bool tls_complete_chain(struct tls_context *next, const struct tls_context *old)
+{
+	return false;
+}
+
+bool tls_chain_is_stale(const struct tls_context *next, const struct tls_context *old)
 {
 	return false;
 }

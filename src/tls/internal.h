@@ -29,6 +29,9 @@ struct ticket_keys {
 struct tls_context {
 	_Atomic uint32_t refs;
 	SSL_CTX *ssl;
+	/* Owned by @ssl. OpenSSL takes the chain of a lone certificate from it; NULL: from cacert.
+	 */
+	X509_STORE *chain_store;
 	BIO_METHOD *bytes;              /* bytes.c: how its connections read and write */
 	_Atomic(SSL_SESSION *) session; /* resume.c: the last one; NULL: none yet, or taken */
 	struct secrets tickets;         /* tickets.c; none: those of this process */

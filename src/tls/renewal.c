@@ -4,6 +4,8 @@
 
 #include "tls/internal.h"
 
+enum { CHAIN_MAX = 16 }; /* two CAs may have signed each other */
+
 static STACK_OF(X509) * chain_of(const struct tls_context *c)
 {
 	STACK_OF(X509) *between = NULL;
@@ -13,8 +15,11 @@ static STACK_OF(X509) * chain_of(const struct tls_context *c)
 
 bool context_keep_shown(struct tls_context *c, const struct tls_context *old, char *why)
 {
-	if (SSL_CTX_use_cert_and_key(c->ssl, SSL_CTX_get0_certificate(old->ssl),
-		    SSL_CTX_get0_privatekey(old->ssl), chain_of(old), 1) == 1)
+	c->chain_store =
+		old->chain_store != NULL ? old->chain_store : SSL_CTX_get_cert_store(old->ssl);
+	if (SSL_CTX_set1_chain_cert_store(c->ssl, c->chain_store) == 1 &&
+		SSL_CTX_use_cert_and_key(c->ssl, SSL_CTX_get0_certificate(old->ssl),
+			SSL_CTX_get0_privatekey(old->ssl), chain_of(old), 1) == 1)
 		return true;
 	explain(why, "no memory for TLS");
 	return false;
@@ -34,18 +39,32 @@ static X509 *issuer_in(const struct tls_context *c, X509 *cert)
 }
 
 /* The other side has a root by itself. */
-static bool is_intermediate(X509 *ca)
+static bool is_below_a_root(X509 *cert)
 {
-	return ca != NULL && X509_self_signed(ca, 0) != 1;
+	return cert != NULL && X509_self_signed(cert, 0) != 1;
 }
 
-bool tls_loses_issuer(const struct tls_context *old, const struct tls_context *next)
+bool tls_complete_chain(struct tls_context *next, const struct tls_context *old)
 {
+	bool added = false;
 	X509 *cert = SSL_CTX_get0_certificate(next->ssl);
-	X509 *old_cert = SSL_CTX_get0_certificate(old->ssl);
-	if (cert == NULL || old_cert == NULL || issuer_in(next, cert) != NULL)
-		return false;
-	bool left_out = is_intermediate(issuer_in(old, cert));
-	bool outdated = is_intermediate(issuer_in(next, old_cert));
-	return left_out || outdated;
+	for (int depth = 0; depth < CHAIN_MAX && is_below_a_root(cert); depth++) {
+		X509 *ca = issuer_in(next, cert);
+		if (ca == NULL) {
+			ca = issuer_in(old, cert);
+			if (!is_below_a_root(ca) ||
+				X509_cmp_current_time(X509_get0_notAfter(ca)) <= 0 ||
+				SSL_CTX_add1_chain_cert(next->ssl, ca) != 1)
+				break;
+			added = true;
+		}
+		cert = ca;
+	}
+	return added;
+}
+
+bool tls_chain_is_stale(const struct tls_context *next, const struct tls_context *old)
+{
+	return issuer_in(next, SSL_CTX_get0_certificate(next->ssl)) == NULL &&
+	       is_below_a_root(issuer_in(next, SSL_CTX_get0_certificate(old->ssl)));
 }

@@ -74,10 +74,12 @@ struct tls_dates {
 /* Of what @c shows: its certificate, or one between it and its CA that ends earlier.
  * While one of them has not begun, @from is the latest beginning. */
 struct tls_dates tls_own_dates(const struct tls_context *c);
-/* True if @next does not show the CA that has signed its certificate, and @old hints that it has
- * to: @old shows that CA, or @next still shows the CA of the old certificate. Roots do not count.
+/* Before @next is used: add the intermediate CAs that its chain lacks and @old shows, unless they
+ * have ended. True: there were some. */
+bool tls_complete_chain(struct tls_context *next, const struct tls_context *old);
+/* Of two servers: @next shows the intermediate CA of the old certificate, and not that of its own.
  */
-bool tls_loses_issuer(const struct tls_context *old, const struct tls_context *next);
+bool tls_chain_is_stale(const struct tls_context *next, const struct tls_context *old);
 /* Bits of the RSA key that @c has; 0: another kind of key. */
 int tls_rsa_bits(const struct tls_context *c);
 /* Of the CAs that @c believes: the one that ends first. */

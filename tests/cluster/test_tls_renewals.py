@@ -78,19 +78,44 @@ class Renewals(TlsCase):
         self.assertIn("read again", self.reload())
         self.assertEqual(self.complaint(), "")
 
+    def test_the_upper_of_two_intermediates_stays_too(self) -> None:
+        upper = self.certs.intermediate(self, "upper")
+        lower = upper.intermediate(self, "lower", "--node", OWN_HOST)
+        self.install("node", lower, lower, upper)
+        self.start()
+        self.install("node", lower, lower)
+        self.assertIn("take the full chain", self.reload())
+        self.assertEqual(self.complaint(), "")
+
+    def test_a_certificate_that_stays_keeps_the_chain_that_it_had_from_cacert(self) -> None:
+        sub = self.certs.intermediate(self, "sub", "--node", OWN_HOST)
+        self.install("node", sub)
+        self.start(tls_clients="ask", tls_cacert=self.certs.join("clients.crt", self.certs("ca.crt"), sub("ca.crt")))
+        self.certs.join("clients.crt", self.certs("ca.crt"))
+        for wrong in "ci.key", "ca.key":
+            self.certs.replace("node.key", self.certs(wrong))
+            self.assertIn("no key for the certificate", self.reload())
+            self.assertEqual(self.complaint(), "")
+
     def test_a_root_may_leave_the_chain(self) -> None:
         leaf = self.certs.join("leaf.crt", self.certs("node.crt"))
         self.install("node", self.certs, self.certs)
         self.start()
         self.certs.join("node.crt", leaf)
-        self.assertIn("read again", self.reload())
+        self.assertRegex(self.reload(), r"(?s)^(?!.*full chain).*read again")
 
-    def test_a_holder_keeps_its_chain_too(self) -> None:
-        sub = self.certs.intermediate(self, "sub", "--client", "ci")
+    def test_a_holder_shows_its_new_certificate_with_the_old_chain(self) -> None:
+        sub = self.certs.intermediate(self, "sub", "--client", "ci", "--client", "next")
         self.install("ci", sub, sub)
-        self.start_asking()
+        users = pathlib.Path(self.certs("users.acl"))
+        text = "user default on nopass ~* +@admin +@read +@watch\nuser ci on cert=%s ~* +@all\n"
+        users.write_text(text % "ci")
+        self.start_asking(acl_file=str(users))
         run = self.hold()
-        self.install("ci", sub)
+        for kind in "crt", "key":
+            self.certs.replace(f"ci.{kind}", sub(f"next.{kind}"))
+        users.write_text(text % "next")
+        self.reload()
         self.assertReconnects(run)
 
     def test_a_revocation_does_not_wait_for_the_certificate_of_the_node(self) -> None:
@@ -132,6 +157,11 @@ class Renewals(TlsCase):
         run = self.hold(key=self.pipe("ci.key"))
         self.certs.join("ca.crt", self.certs("ca.crt"))
         self.assertReconnects(run)
+
+    def test_one_pipe_for_certificate_and_key_is_refused(self) -> None:
+        self.start()
+        both = self.pipe("ci.crt")
+        self.assertIn("a pipe each", self.complaint(cert=both, key=both))
 
     def test_files_are_renewed_beside_a_pipe(self) -> None:
         self.start_asking()
