@@ -73,11 +73,9 @@ static void mend(struct world *w, const struct item *it)
 		world_push(w, w->now + 500 * MS, ITEM_MEND, a, b, 1);
 		return;
 	}
-	bool there = w->broken_until[a][b] > w->now, back = w->broken_until[b][a] > w->now;
-	w->cut[a][b] &= there;
-	w->cut[b][a] &= back;
-	if (!there && !back)
-		net_link(w, a, b, true);
+	w->cut[a][b] &= w->broken_until[a][b] > w->now;
+	w->cut[b][a] &= w->broken_until[b][a] > w->now;
+	net_link(w, a, b, true);
 }
 
 static void dispatch(struct world *w, const struct item *it)

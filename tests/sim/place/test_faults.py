@@ -18,6 +18,12 @@ class Faults(unittest.TestCase):
             heard_us = [float(us) for us in re.findall(r"([\d.]+) us  \d -> 1 ", trace)]
             self.assertGreater(max(b - a for a, b in zip(heard_us, heard_us[1:])), 500_000, fault)
 
+    def test_a_restart_mends_no_link(self) -> None:
+        faults = "node 2 CONFIG-PREPARE #1:unlinked, node 1 CONFIG-PROMISE #1:crash"
+        trace = place("remove", "--faults", faults, "--trace").stdout
+        struck, heard = re.search(r"(?s)([\d.]+) us  \*\*\*.*?([\d.]+) us  2 -> 1 ", trace).groups()
+        self.assertGreater(float(heard) - float(struck), 112_000)
+
     def test_nodes_die_between_the_steps_of_a_change(self) -> None:
         done = place("remove", "--faults", "node 2 config-stored #1:crash, node 1 CONFIG-ACCEPTED #1:crash", "--trace")
         self.assertEqual((done.returncode, done.stdout.count("***")), (0, 2))
