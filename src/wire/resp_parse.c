@@ -25,8 +25,8 @@ static enum resp_status more(struct cursor *c)
 	return c->len >= RESP_REQUEST_MAX_BYTES ? broken(c, "too big request") : RESP_MORE;
 }
 
-/* count_line() of what is long, wrong or not whole. */
-__attribute__((cold)) static enum resp_status seldom_count_line(
+/* The number behind the mark at c->pos, and on to the next line. */
+static enum resp_status count_line(
 	struct cursor *c, int64_t *ret, const char *why_bad, const char *why_long)
 {
 	const uint8_t *p = c->p + c->pos + 1;
@@ -46,36 +46,25 @@ __attribute__((cold)) static enum resp_status seldom_count_line(
 	return RESP_OK;
 }
 
-enum { CR_LF = '\r' | '\n' << 8 };
+enum { CR_LF = '\r' | '\n' << 8, SHORT_COUNT_BYTES = 5 };
 
-/* Counts of one, two digits are nearly all there are. @p: a mark and four bytes. Returns how many
- * the count takes with its mark and line end; 0: it is another one. */
-static inline size_t short_count(const uint8_t *p, uint32_t *ret)
+/* The digit, if the four bytes at @p are @before, a digit and a line end. Else above 9. */
+static inline uint32_t last_digit(const uint8_t *p, uint8_t before)
 {
-	unsigned first = (unsigned)p[1] - '0';
-	unsigned second = (unsigned)p[2] - '0';
-	if (first <= 9 && get_u16(p + 2) == CR_LF) {
-		*ret = first;
-		return 4;
-	}
-	if (first - 1 <= 8 && second <= 9 && get_u16(p + 3) == CR_LF) {
-		*ret = first * 10 + second;
-		return 5;
-	}
-	return 0;
+	uint32_t differs = get_u32(p) ^ (before | '0' << 8 | (uint32_t)CR_LF << 16);
+	return differs >> 8 | differs << 24;
 }
 
-/* The number behind the mark at c->pos, and on to the next line. */
-static inline enum resp_status count_line(
-	struct cursor *c, int64_t *ret, const char *why_bad, const char *why_long)
+/* Counts of one or two digits are nearly all there are. Five bytes can be read at @p. Returns where
+ * the next line begins; NULL: this one is not @mark and such a count. */
+static inline uint8_t *short_count(uint8_t *p, uint8_t mark, uint32_t *ret)
 {
-	uint32_t count;
-	size_t bytes = c->len - c->pos >= 5 ? short_count(c->p + c->pos, &count) : 0;
-	if (bytes == 0)
-		return seldom_count_line(c, ret, why_bad, why_long);
-	*ret = count;
-	c->pos += bytes;
-	return RESP_OK;
+	*ret = last_digit(p, mark);
+	if (*ret <= 9)
+		return p + 4;
+	uint32_t tens = (uint32_t)p[1] - '0', ones = last_digit(p + 1, p[1]);
+	*ret = tens * 10 + ones;
+	return p[0] == mark && tens - 1 <= 8 && ones <= 9 ? p + 5 : NULL;
 }
 
 static enum resp_status wrong_mark(struct cursor *c)
@@ -86,22 +75,27 @@ static enum resp_status wrong_mark(struct cursor *c)
 	return broken(c, why);
 }
 
-/* An argument that is short, whole and right. Returns where the next one begins; NULL: look again.
- */
-static inline uint8_t *short_argument(uint8_t *p, const uint8_t *end, struct bytes *ret)
+/* Take the arguments at c->pos that are short, whole and right, as far as @last. Returns the first
+ * one that is still missing. */
+static inline struct bytes *short_arguments(
+	struct cursor *c, struct bytes *arg, const struct bytes *last)
 {
-	size_t left = (size_t)(end - p);
-	uint32_t bytes;
-	if (left < 5 || p[0] != '$')
-		return NULL;
-	size_t at = short_count(p, &bytes);
-	if (at == 0 || left < at + bytes + 2 || get_u16(p + at + bytes) != CR_LF)
-		return NULL;
-	*ret = bytes_of(p + at, bytes);
-	return p + at + bytes + 2;
+	uint8_t *p = c->p + c->pos;
+	const uint8_t *end =
+		c->p + (c->len < RESP_REQUEST_MAX_BYTES ? c->len : RESP_REQUEST_MAX_BYTES);
+	for (; arg != last && end - p >= SHORT_COUNT_BYTES; arg++) {
+		uint32_t bytes;
+		uint8_t *text = short_count(p, '$', &bytes);
+		if (text == NULL || end - text < bytes + 2 || get_u16(text + bytes) != CR_LF)
+			break;
+		*arg = bytes_of(text, bytes);
+		p = text + bytes + 2;
+	}
+	c->pos = (size_t)(p - c->p);
+	return arg;
 }
 
-static enum resp_status seldom_argument(struct cursor *c, struct bytes *ret)
+static enum resp_status any_argument(struct cursor *c, struct bytes *ret)
 {
 	if (c->pos == c->len)
 		return more(c);
@@ -129,11 +123,21 @@ static enum resp_status seldom_argument(struct cursor *c, struct bytes *ret)
 	return RESP_OK;
 }
 
+static inline enum resp_status array_count(struct cursor *c, int64_t *ret)
+{
+	uint32_t count;
+	const uint8_t *next = c->len >= SHORT_COUNT_BYTES ? short_count(c->p, '*', &count) : NULL;
+	if (next == NULL)
+		return count_line(c, ret, "invalid multibulk length", "too big mbulk count string");
+	*ret = count;
+	c->pos = (size_t)(next - c->p);
+	return RESP_OK;
+}
+
 static enum resp_status parse_array(struct cursor *c, struct resp_request *ret)
 {
 	int64_t argc;
-	enum resp_status status =
-		count_line(c, &argc, "invalid multibulk length", "too big mbulk count string");
+	enum resp_status status = array_count(c, &argc);
 	if (status != RESP_OK)
 		return status;
 	ret->argc = 0;
@@ -143,21 +147,12 @@ static enum resp_status parse_array(struct cursor *c, struct resp_request *ret)
 		return broken(c, "invalid multibulk length");
 	if (argc > ARGS_MAX)
 		return broken(c, "too many arguments");
-	uint8_t *p = c->p + c->pos;
-	const uint8_t *end =
-		c->p + (c->len < RESP_REQUEST_MAX_BYTES ? c->len : RESP_REQUEST_MAX_BYTES);
-	for (uint32_t i = 0; i < (uint32_t)argc; i++) {
-		uint8_t *next = short_argument(p, end, &ret->argv[i]);
-		if (next == NULL) {
-			c->pos = (size_t)(p - c->p);
-			status = seldom_argument(c, &ret->argv[i]);
-			if (status != RESP_OK)
-				return status;
-			next = c->p + c->pos;
-		}
-		p = next;
+	const struct bytes *last = ret->argv + argc;
+	for (struct bytes *arg = ret->argv; (arg = short_arguments(c, arg, last)) != last; arg++) {
+		status = any_argument(c, arg);
+		if (status != RESP_OK)
+			return status;
 	}
-	c->pos = (size_t)(p - c->p);
 	ret->argc = (uint32_t)argc;
 	return RESP_OK;
 }

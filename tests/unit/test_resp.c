@@ -123,6 +123,29 @@ static void test_resp_request_lengths_are_strict(void **state)
 	assert_broken("*1\r\n$1\r\nx\rz", "no CRLF behind an argument");
 }
 
+/* Short counts are read a word at a time. No other byte passes for a mark, a digit or a line end.
+ */
+static void test_resp_request_any_wrong_byte_of_a_count_is_seen(void **state)
+{
+	(void)state;
+	static const char whole[] = "*2\r\n$1\r\nx\r\n$12\r\nxxxxxxxxxxxx\r\n";
+	for (size_t at = 1; at < sizeof whole - 1; at++) {
+		for (unsigned byte = 0; byte <= UINT8_MAX; byte++) {
+			uint8_t text[sizeof whole - 1];
+			memcpy(text, whole, sizeof text);
+			text[at] = (uint8_t)byte;
+			struct resp_request request;
+			size_t used = 0;
+			const char *why = NULL;
+			bool taken =
+				resp_parse(text, sizeof text, &request, &used, &why) == RESP_OK;
+			bool fewer = at == 1 && (byte == '0' || byte == '1');
+			assert_int_equal(
+				taken, whole[at] == 'x' || whole[at] == (char)byte || fewer);
+		}
+	}
+}
+
 static void test_resp_request_endless_numbers_are_refused(void **state)
 {
 	(void)state;
@@ -711,6 +734,7 @@ int main(void)
 		cmocka_unit_test(test_resp_request_array_is_taken),
 		cmocka_unit_test(test_resp_request_leaves_the_next_one),
 		cmocka_unit_test(test_resp_request_lengths_are_strict),
+		cmocka_unit_test(test_resp_request_any_wrong_byte_of_a_count_is_seen),
 		cmocka_unit_test(test_resp_request_endless_numbers_are_refused),
 		cmocka_unit_test(test_resp_request_limits_are_refused_as_declared),
 		cmocka_unit_test(test_resp_request_total_is_bounded),
