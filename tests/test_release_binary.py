@@ -20,11 +20,11 @@ Exit status: 0 all is there, 1 something is missing, 77 a program is missing.
 
 # The function that needs it, and the innermost functions that have to be reached from there.
 NEEDED = {
-    "src/engine/recovery/expiry.c:leases_tick": ["leases_tick", "map_prefetch", "tombs_prefetch", "map_prefetch_slot"],
-    "src/frontend/client.c:look_ahead": ["map_prefetch", "tombs_prefetch", "map_prefetch_slot",
-                                         "engine_prefetch_leases"],
-    "src/transport/peers_in.c:look_ahead": ["map_prefetch", "tombs_prefetch", "map_prefetch_slot",
-                                            "engine_prefetch_leases", "engine_prefetch_round"],
+    "src/engine/recovery/expiry.c:leases_tick": ["map_prefetch", "tombs_prefetch"],
+    "src/frontend/client.c:look_ahead": ["map_prefetch", "tombs_prefetch", "engine_prefetch_leases"],
+    "src/frontend/op_mail.c:op_mail_ahead": ["map_prefetch", "tombs_prefetch", "engine_prefetch_leases"],
+    "src/transport/peers_in.c:look_ahead": ["map_prefetch", "tombs_prefetch", "engine_prefetch_leases",
+                                            "engine_prefetch_round"],
     "src/engine/engine.c:on_op": ["op_prefetch_answers"],
     "src/engine/engine.c:engine_prefetch_round": ["op_prefetch_answers"],
     "src/frontend/command_call.c:next_call": ["prefetch_to_write"],

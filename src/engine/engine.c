@@ -133,13 +133,14 @@ struct engine *engine_init(
 	e->ops.answers = (struct answer *)(void *)(base + l.answers);
 	e->ops.trying = (uint64_t *)(void *)(base + l.trying);
 	arena_init(&e->table.arena, base + l.arena, l.end - l.arena);
-	map_init(&e->table.leases, base + l.leases, cfg->max_leases, cfg->threads);
+	map_init(&e->table.leases, base + l.leases, cfg->max_leases, cfg->threads, lease_hash, e);
 	e->table.budgets.leases = (struct budget_part){
 		.of = cfg->lease_budget, .mine = cfg->lease_budget != NULL ? 0 : cfg->max_leases};
 	uint64_t bytes_mine = cfg->max_bytes != 0 ? cfg->max_bytes : UINT64_MAX;
 	e->table.budgets.bytes = (struct budget_part){
 		.of = cfg->byte_budget, .mine = cfg->byte_budget != NULL ? 0 : bytes_mine};
-	map_init(&e->table.names, base + l.names, cfg->max_leases + NAMES_IDLE_MAX, 1);
+	map_init(
+		&e->table.names, base + l.names, cfg->max_leases + NAMES_IDLE_MAX, 1, name_hash, e);
 	wheel_init(&e->table.wheel, e->table.arena.base, ARENA_UNIT, offsetof(struct lease, wheel),
 		now->slow_ns);
 	wheel_init(&e->ops.wheel, e->ops.pool - e->ops.stride, e->ops.stride, 0, now->fast_ns);
@@ -147,11 +148,11 @@ struct engine *engine_init(
 	uint64_t tomb_ns = 2 * more_drift(e, 2 * e->attempt_ns);
 	tombs_init(&e->table.tombs, base + l.tombs, cfg->slots, tomb_buckets(cfg), tomb_ns,
 		now->slow_ns);
-	map_init(&e->queues.map, base + l.queue_map, cfg->max_ops, cfg->threads);
-	map_init(&e->repairs.map, base + l.repair_map, cfg->max_ops, cfg->threads);
-	map_init(&e->tickets.map, base + l.ticket_map, cfg->max_ops, cfg->threads);
-	map_init(&e->ops.waiting, base + l.waiting, cfg->max_ops, 1);
-	map_init(&e->table.aborted_map, base + l.aborted_map, ABORTED_MAX, 1);
+	map_init(&e->queues.map, base + l.queue_map, cfg->max_ops, cfg->threads, queue_hash, e);
+	map_init(&e->repairs.map, base + l.repair_map, cfg->max_ops, cfg->threads, repair_hash, e);
+	map_init(&e->tickets.map, base + l.ticket_map, cfg->max_ops, cfg->threads, ticket_hash, e);
+	map_init(&e->ops.waiting, base + l.waiting, cfg->max_ops, 1, op_waiting_hash, e);
+	map_init(&e->table.aborted_map, base + l.aborted_map, ABORTED_MAX, 1, aborted_hash, e);
 	e->queues.pool = (struct queue *)(void *)(base + l.queues);
 	e->recovery.sync_body = base + l.sync_body;
 	e->repairs.pool = base + l.repairs;
@@ -483,31 +484,27 @@ uint64_t engine_wait_ns(const struct engine *e, const struct engine_time *now)
 	return wait_ns;
 }
 
-/* As in lease_prefetch_index(). */
+/* GCC finds at link time that a function which only prefetches has no effect, and drops calls of it
+ * that are not inlined. An empty asm statement counts as an effect. */
 #define HAS_EFFECT() __asm__ volatile("")
-
-void engine_prefetch_index(const struct engine *e, uint64_t hash)
-{
-	lease_prefetch_index(e, hash);
-}
 
 void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n)
 {
 	HAS_EFFECT();
 	CHECK(n <= ENGINE_PREFETCH_MAX);
-	const struct map_slot *slots[ENGINE_PREFETCH_MAX];
-	unsigned found = 0;
+	struct map_group *homes[ENGINE_PREFETCH_MAX];
+	for (unsigned i = 0; i < n; i++)
+		homes[i] = map_prefetch(&e->table.leases, hashes[i]);
 	for (unsigned i = 0; i < n; i++) {
-		slots[found] = map_prefetch_slot(&e->table.leases, hashes[i]);
-		found += slots[found] != NULL;
-	}
-	/* So few tags may match by chance, and are not worth a wait for their slots. */
-	if (found <= n / 4)
-		return;
-	for (unsigned i = 0; i < found; i++) {
-		const struct lease *l = lease_at(e, (uint32_t)slots[i]->value);
+		const struct map_slot *slot = map_guess(homes[i], hashes[i]);
+		if (homes[i]->head.passed != 0)
+			__builtin_prefetch(homes[i] + 1);
+		if (slot == NULL)
+			continue;
+		const struct lease *l = lease_at(e, slot->value);
 		__builtin_prefetch(l);
 		__builtin_prefetch(l->data);
+		tombs_prefetch(&e->table.tombs, hashes[i]); /* it may end */
 	}
 }
 
@@ -526,7 +523,7 @@ void engine_grows_at(const struct engine *e, uint8_t *ret[ENGINE_GROWS])
 {
 	const struct map *m = &e->table.leases;
 	ret[0] = arena_at(&e->table.arena, e->table.arena.next);
-	ret[1] = (uint8_t *)(m->segments + (size_t)m->touched_segments * MAP_SEGMENT_SLOTS);
+	ret[1] = (uint8_t *)map_group_at(m, m->n_segments, 0);
 }
 
 uint64_t engine_hlc(const struct engine *e)
@@ -591,7 +588,7 @@ void engine_stats(const struct engine *e, struct engine_stats *ret)
 	copies_stats(e, ret);
 	ret->lease_bytes = table_bytes(e);
 	ret->memory_bytes =
-		(uint64_t)e->table.arena.next * ARENA_UNIT + map_used_bytes(&e->table.leases) +
+		(uint64_t)e->table.arena.next * ARENA_UNIT + e->table.leases.used_bytes +
 		e->table.tombs.n_buckets / e->cfg.threads * sizeof *e->table.tombs.buckets +
 		(uint64_t)e->ops.touched * e->ops.stride;
 }

@@ -39,10 +39,7 @@ void engine_step(struct engine *e, const struct engine_time *now, const struct e
 /* Nanoseconds until the next EV_TICK is due: 0 now, UINT64_MAX none. */
 uint64_t engine_wait_ns(const struct engine *e, const struct engine_time *now);
 
-/* Warm the cache lines an operation on @hash will touch; two stages, a batch apart. */
-void engine_prefetch_index(const struct engine *e, uint64_t hash);
-
-/* The second stage, for so many keys at most. */
+/* Warm the cache lines that operations on these keys will touch, for so many keys at most. */
 enum { ENGINE_PREFETCH_MAX = 16 };
 
 void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n);

@@ -13,7 +13,7 @@
 enum { TRIES_MAX = 1000 }; /* some 20 us: longer than all but the rarest steps */
 
 typedef uint64_t __attribute__((aligned(1), may_alias)) any_word;
-typedef uint8_t __attribute__((vector_size(sizeof(struct map_group)), may_alias)) any_group;
+typedef uint8_t __attribute__((vector_size(sizeof(struct map_head)), may_alias)) any_head;
 
 UNWATCHED static inline uint64_t word(const void *p)
 {
@@ -36,13 +36,13 @@ UNWATCHED static inline uint8_t byte(const uint8_t *p)
 }
 
 /* By one load: the comparison of all tags would wait for the stores of a copy in two words. */
-UNWATCHED static inline struct map_group group_tags(const struct map_group *p)
+UNWATCHED static inline struct map_head group_head(const struct map_group *g)
 {
 	union {
-		any_group bytes;
-		struct map_group group;
-	} read = {.bytes = *(const volatile any_group *)p};
-	return read.group;
+		any_head bytes;
+		struct map_head head;
+	} read = {.bytes = *(const volatile any_head *)&g->head};
+	return read.head;
 }
 
 UNWATCHED static bool same(const uint8_t *there, struct bytes key)
@@ -88,19 +88,17 @@ UNWATCHED static const struct lease *find(const struct engine *e, uint64_t hash,
 	uint32_t segment = half(&m->dir[map_dir_index(&shape, hash)]);
 	if (segment >= m->max_segments)
 		return NULL;
-	size_t group = map_home_in(segment, hash);
-	for (unsigned n = 0; n < MAP_SEGMENT_GROUPS; n++, group = map_next_group(group)) {
-		struct map_group tags = group_tags(&m->groups[group]);
-		for (unsigned mask = map_group_match(&tags, map_tag(hash)); mask != 0;
-			mask &= mask - 1) {
-			const struct map_slot *s = map_first_slot(m, group, mask);
-			if (word(&s->hash) != map_stored_hash(hash))
-				continue;
-			const struct lease *l = entry(&e->table.arena, word(&s->value), key);
+	unsigned index = map_home_index(hash);
+	for (unsigned n = 0; n < MAP_SEGMENT_GROUPS; n++, index = map_next_index(index)) {
+		struct map_group *g = map_group_at(m, segment, index);
+		struct map_head head = group_head(g);
+		for (unsigned mask = map_match(&head, map_tag(hash)); mask != 0; mask &= mask - 1) {
+			uint32_t ref = half(&map_first_slot(g, mask)->value);
+			const struct lease *l = entry(&e->table.arena, ref, key);
 			if (l != NULL)
 				return l;
 		}
-		if (tags.passed == 0)
+		if (!map_may_have_passed(&head, hash))
 			break;
 	}
 	return NULL;

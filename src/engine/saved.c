@@ -12,7 +12,7 @@ struct saving {
 static void save(void *arg, struct map_slot slot)
 {
 	const struct saving *s = arg;
-	const struct lease *l = lease_at(s->e, (uint32_t)slot.value);
+	const struct lease *l = lease_at(s->e, slot.value);
 	struct sync_entry held;
 	if (!(l->flags & LEASE_HIDDEN) && lease_describe(s->e, l, &held))
 		s->each(s->arg, &held);

@@ -14,11 +14,12 @@ struct walk {
 static void walk_slot(void *arg, struct map_slot slot)
 {
 	struct walk *w = arg;
-	const struct lease *l = lease_at(w->e, (uint32_t)slot.value);
+	const struct lease *l = lease_at(w->e, slot.value);
 	w->seen++;
 	if ((l->flags & (LEASE_UNSEEN | LEASE_HIDDEN)) || w->now->slow_ns >= l->end_ns)
 		return;
-	if ((l->flags & LEASE_COPY) && !slot_readable(w->e, slot_of(w->e, slot.hash)))
+	if ((l->flags & LEASE_COPY) &&
+		!slot_readable(w->e, slot_of(w->e, hash_bytes(lease_key(l)))))
 		return; /* not all of it is here yet, or it is copied no more */
 	struct scan_item item = {
 		.key = lease_key(l),
@@ -51,7 +52,7 @@ struct last_end {
 static void note_end(void *arg, struct map_slot slot)
 {
 	struct last_end *last = arg;
-	const struct lease *l = lease_at(last->e, (uint32_t)slot.value);
+	const struct lease *l = lease_at(last->e, slot.value);
 	const struct side *side = l->side == 0 ? NULL : arena_at(&last->e->table.arena, l->side);
 	if (l->end_ns > last->end_ns)
 		last->end_ns = l->end_ns;

@@ -10,16 +10,16 @@ struct validation {
 static void validate_slot(void *arg, struct map_slot slot)
 {
 	struct validation *v = arg;
-	const struct lease *l = lease_at(v->e, (uint32_t)slot.value);
+	const struct lease *l = lease_at(v->e, slot.value);
 	CHECK(l->token != 0 || !lease_is_live(l));
 	CHECK(l->maxn >= l->token);
-	bool votes = slot_votes(v->e, slot_of(v->e, slot.hash));
+	bool votes = slot_votes(v->e, slot_of(v->e, hash_bytes(lease_key(l))));
 	/* A master that votes hides no entry from its reports. */
 	CHECK(!(l->flags & (LEASE_REPORTED | LEASE_SEALED)) || !votes);
 	CHECK(!(l->flags & LEASE_COPY) || (lease_is_visible(l) && !votes));
 	CHECK(l->key_bytes >= 1 && l->key_bytes <= KEY_MAX_BYTES);
 	CHECK(l->value_bytes <= VALUE_MAX_BYTES);
-	CHECK(wheel_has(&v->e->table.wheel, (uint32_t)slot.value));
+	CHECK(wheel_has(&v->e->table.wheel, slot.value));
 	if (l->flags & LEASE_REPORTED)
 		v->staged++;
 	else if (l->flags & LEASE_IN_DOUBT)
@@ -34,7 +34,7 @@ static void validate_slot(void *arg, struct map_slot slot)
 		v->leases++;
 	const struct side *side = l->side == 0 ? NULL : arena_at(&v->e->table.arena, l->side);
 	if (side != NULL && side->probe != 0)
-		CHECK(v->e->recovery.probes[side->probe - 1].lease == (uint32_t)slot.value);
+		CHECK(v->e->recovery.probes[side->probe - 1].lease == slot.value);
 }
 
 static void validate_ops(const struct engine *e)

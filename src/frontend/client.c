@@ -344,8 +344,7 @@ static unsigned look_ahead(struct shard *s, uint8_t *p, size_t len)
 		if (n < 2 || rq->argc < 2 || rq->argv[1].len > KEY_MAX_BYTES)
 			continue;
 		hash[keys] = ahead[i].hash = hash_bytes(rq->argv[1]);
-		if (shard_of_hash(s, hash[keys]) == s->cfg.index)
-			engine_prefetch_index(s->engine, hash[keys++]);
+		keys += shard_of_hash(s, hash[keys]) == s->cfg.index;
 	}
 	if (keys > 0)
 		engine_prefetch_leases(s->engine, hash, keys);

@@ -219,10 +219,8 @@ void op_mail_ahead(struct shard *s, unsigned records)
 	CHECK(records <= MAILS_AHEAD_MAX);
 	unsigned n = mailbox_look_ahead(s->mail, MAIL_OP, records, ops);
 	uint64_t hashes[MAILS_AHEAD_MAX];
-	for (unsigned i = 0; i < n; i++) {
+	for (unsigned i = 0; i < n; i++)
 		hashes[i] = ((const struct mail_op *)ops[i])->hash;
-		engine_prefetch_index(s->engine, hashes[i]);
-	}
 	if (n > 0)
 		engine_prefetch_leases(s->engine, hashes, n);
 }

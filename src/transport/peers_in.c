@@ -70,7 +70,6 @@ static unsigned look_ahead(const struct shard *s, const uint8_t *p, const uint8_
 			engine_prefetch_round(s->engine, &in->msg);
 		} else {
 			hashes[keys++] = in->hash = hash_bytes(in->msg.key);
-			engine_prefetch_index(s->engine, in->hash);
 		}
 	}
 	if (keys > 1)

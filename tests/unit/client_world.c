@@ -41,14 +41,9 @@ void shard_step(struct shard *s, const struct event *ev)
 	client_result(s, &r);
 }
 
-void engine_prefetch_index(const struct engine *e, uint64_t hash)
-{
-	w.prefetched++;
-}
-
 void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n)
 {
-	assert_true(w.prefetched > 0);
+	w.prefetched += n;
 }
 
 void engine_stats(const struct engine *e, struct engine_stats *ret)

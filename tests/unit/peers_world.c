@@ -85,12 +85,6 @@ void engine_hlc_merge(struct engine *e, uint64_t n)
 	e->hlc = n > e->hlc ? n : e->hlc;
 }
 
-void engine_prefetch_index(const struct engine *e, uint64_t hash)
-{
-	(void)e;
-	(void)hash;
-}
-
 void engine_prefetch_leases(const struct engine *e, const uint64_t *hashes, unsigned n)
 {
 	(void)e;

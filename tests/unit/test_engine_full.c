@@ -110,9 +110,12 @@ static void extension_beside_full_masters_is_unknown(void **state)
 	fixture_lock_ok(f, 1, "k", "v", TTL_MS);
 	fixture_lock_missed_by(f, 2, 1, "a", large, TTL_MS);
 	fixture_lock_missed_by(f, 2, 1, "b", large, TTL_MS);
+	fixture_lock_missed_by(f, 2, 1, "c", large, TTL_MS);
 	for (unsigned i = 0; await(f, fixture_lock(f, 1, numbered("x", i), "v", TTL_MS)) == OUT_OK;)
 		i++;
 	assert_int_equal(await(f, fixture_update(f, 1, "k", "v", large)), OUT_UNKNOWN);
+	assert_int_equal(
+		fixture_reply(f, fixture_read(f, 1, "k", false))->value.len, strlen(large));
 	fixture_run_ms(f, 10000);
 	assert_int_equal(await(f, fixture_lock_idempotent(f, 2, "k", "v", TTL_MS, 0)), OUT_UNKNOWN);
 	fixture_free(f);

@@ -205,7 +205,7 @@ static void test_engine_peek_follows_a_key_out_of_its_full_group(void **state)
 	for (unsigned i = 0, held = 0; held < 3 * MAP_GROUP_SLOTS; i++) {
 		char key[16];
 		(void)snprintf(key, sizeof key, "k%u", i);
-		if (map_home_in(0, hash_bytes(bytes_str(key))) != MAP_SEGMENT_GROUPS - 1)
+		if (map_home_index(hash_bytes(bytes_str(key))) != MAP_SEGMENT_GROUPS - 1)
 			continue;
 		assert_int_equal(peek(f, 1, key), PEEK_FREE);
 		fixture_lock_ok(f, 1, key, "v", 10000);

@@ -17,13 +17,43 @@ _Noreturn void check_fail(const char *condition, const char *file, int line)
 	abort();
 }
 
+/* The owner of all maps here: the hash of each value. */
+static uint64_t hashes[100000];
+
+static uint64_t stored_hash(const void *owner, uint32_t value)
+{
+	return ((const uint64_t *)owner)[value];
+}
+
+/* The map must not ask for a hash before its insert has returned. */
+static int insert(struct map *m, uint64_t hash, uint64_t value)
+{
+	assert_true(value < sizeof hashes / sizeof *hashes);
+	hashes[value] = ~hash;
+	int result = map_insert(m, hash, (uint32_t)value);
+	hashes[value] = hash;
+	return result;
+}
+
+static void erase(struct map *m, uint64_t hash)
+{
+	map_remove(m, hash, map_find(m, hash)->value);
+}
+
+static uint64_t hash_of(uint64_t group, uint64_t tag)
+{
+	uint64_t hash = ((2 * group + 1) << 31) / MAP_SEGMENT_GROUPS >> 16 << 16 | tag;
+	assert_int_equal(map_home_index(hash), group);
+	return hash;
+}
+
 static void *map_new_of(struct map *m, uint64_t max_entries, unsigned parts)
 {
 	size_t bytes = (map_memory_bytes(max_entries, parts) + 63) / 64 * 64;
 	void *mem = aligned_alloc(64, bytes);
 	assert_non_null(mem);
 	memset(mem, 0, bytes);
-	map_init(m, mem, max_entries, parts);
+	map_init(m, mem, max_entries, parts, stored_hash, hashes);
 	return mem;
 }
 
@@ -44,24 +74,26 @@ static void test_map_finds_what_was_inserted(void **state)
 	struct map m;
 	void *mem = map_new(&m, 100);
 	assert_null(map_find(&m, 0));
-	assert_int_equal(map_insert(&m, 5, 50), 0);
-	assert_int_equal(map_insert(&m, 0, 10), 0);
-	assert_int_equal(map_insert(&m, UINT64_MAX, 30), 0);
+	assert_int_equal(insert(&m, 5, 50), 0);
+	assert_int_equal(insert(&m, 0, 10), 0);
+	assert_int_equal(insert(&m, UINT64_MAX, 30), 0);
 	assert_int_equal(value_of(&m, 5), 50);
 	assert_int_equal(value_of(&m, 0), 10);
 	assert_int_equal(value_of(&m, UINT64_MAX), 30);
 	assert_null(map_find(&m, 6));
-	map_prefetch(&m, 5);
+	assert_ptr_equal(map_guess(map_prefetch(&m, 5), 5), map_find(&m, 5));
+	hashes[51] = 5;
 	map_find(&m, 5)->value = 51;
 	assert_int_equal(value_of(&m, 5), 51);
 	assert_int_equal(m.count, 3);
 	map_validate(&m);
 
-	map_erase(&m, 0, map_find(&m, 0));
+	assert_int_equal(value_of(&m, 1), 10);
+	erase(&m, 0);
 	assert_null(map_find(&m, 0));
 	assert_null(map_find(&m, 1));
-	expect_assert_failure(map_erase(&m, 6, map_find(&m, 5)));
-	expect_assert_failure(map_erase(&m, 6, NULL));
+	expect_assert_failure(map_remove(&m, 6, 51));
+	expect_assert_failure(map_remove(&m, 5, 50));
 	map_validate(&m);
 	free(mem);
 }
@@ -72,10 +104,10 @@ static void test_map_duplicates_come_one_after_the_other(void **state)
 	struct map m;
 	void *mem = map_new(&m, 1000);
 	/* Homes at the end of the segment: the probe wraps. */
-	const uint64_t hash = UINT64_C(0xabcdef01ff000003), neighbour = hash + 1;
+	const uint64_t hash = UINT64_C(0xabcdef01ff000003), neighbour = hash + 256;
 	for (uint64_t i = 0; i < 20; i++) {
-		assert_int_equal(map_insert(&m, hash, i), 0);
-		assert_int_equal(map_insert(&m, neighbour, 100 + i), 0);
+		assert_int_equal(insert(&m, hash, i), 0);
+		assert_int_equal(insert(&m, neighbour, 100 + i), 0);
 	}
 	uint64_t seen = 0;
 	struct map_slot *slot = map_find(&m, hash);
@@ -85,7 +117,7 @@ static void test_map_duplicates_come_one_after_the_other(void **state)
 	}
 	assert_int_equal(seen, (UINT64_C(1) << 20) - 1);
 	for (unsigned left = 20; left > 0; left--) {
-		map_erase(&m, hash, map_find(&m, hash));
+		erase(&m, hash);
 		map_validate(&m);
 	}
 	assert_null(map_find(&m, hash));
@@ -99,19 +131,19 @@ static void test_map_one_hash_fills_one_segment_only(void **state)
 	(void)state;
 	struct map m;
 	void *mem = map_new(&m, 10000);
-	for (unsigned i = 0; i < MAP_SEGMENT_ENTRIES; i++)
-		assert_int_equal(map_insert(&m, 77, i), 0);
+	for (unsigned i = 0; i < MAP_SEGMENT_SLOTS; i++)
+		assert_int_equal(insert(&m, 77, i), 0);
 	struct map before = m;
-	assert_int_equal(map_insert(&m, 77, 1), -ENOSPC);
+	assert_int_equal(insert(&m, 77, 1000), -ENOSPC);
 	assert_memory_equal(&before, &m, sizeof m);
 	assert_int_equal(m.n_segments, 1);
 	map_validate(&m);
 	assert_null(map_find(&m, 78)); /* ends, though all slots are full */
-	assert_int_equal(map_insert(&m, 77 | UINT64_C(1) << 63, 5), 0);
-	assert_int_equal(value_of(&m, 77 | UINT64_C(1) << 63), 5);
-	assert_int_equal(map_insert(&m, 77, 1), -ENOSPC);
-	map_erase(&m, 77, map_find(&m, 77));
-	assert_int_equal(map_insert(&m, 77, 1), 0);
+	assert_int_equal(insert(&m, 77 | UINT64_C(1) << 63, 500), 0);
+	assert_int_equal(value_of(&m, 77 | UINT64_C(1) << 63), 500);
+	assert_int_equal(insert(&m, 77, 1000), -ENOSPC);
+	erase(&m, 77);
+	assert_int_equal(insert(&m, 77, 1000), 0);
 	map_validate(&m);
 	free(mem);
 }
@@ -124,14 +156,14 @@ static void test_map_splits_to_the_deepest_bit(void **state)
 	void *mem = map_new(&m, 10000);
 	uint64_t bit = UINT64_C(1) << (64 - m.depth_max);
 	for (unsigned i = 0; i < 150; i++) {
-		assert_int_equal(map_insert(&m, (uint64_t)i << 24, i), 0);
-		assert_int_equal(map_insert(&m, bit | (uint64_t)i << 24, i), 0);
+		assert_int_equal(insert(&m, (uint64_t)i << 24, i), 0);
+		assert_int_equal(insert(&m, bit | (uint64_t)i << 24, 150 + i), 0);
 	}
 	assert_int_equal(m.depth, m.depth_max);
 	map_validate(&m);
 	for (unsigned i = 0; i < 150; i++) {
 		assert_int_equal(value_of(&m, (uint64_t)i << 24), i);
-		assert_int_equal(value_of(&m, bit | (uint64_t)i << 24), i);
+		assert_int_equal(value_of(&m, bit | (uint64_t)i << 24), 150 + i);
 	}
 	free(mem);
 }
@@ -146,9 +178,9 @@ static void test_map_holds_what_it_was_sized_for(void **state)
 		struct prng r;
 		prng_seed(&r, sizes[s]);
 		for (uint64_t i = 0; i < sizes[s]; i++)
-			assert_int_equal(map_insert(&m, prng_next(&r), i), 0);
+			assert_int_equal(insert(&m, prng_next(&r), i), 0);
 		map_validate(&m);
-		assert_true(map_used_bytes(&m) <= map_memory_bytes(sizes[s], 1));
+		assert_true(m.used_bytes <= map_memory_bytes(sizes[s], 1));
 		prng_seed(&r, sizes[s]);
 		for (uint64_t i = 0; i < sizes[s]; i++)
 			assert_int_equal(value_of(&m, prng_next(&r)), i);
@@ -171,7 +203,7 @@ static void test_map_holds_a_part_of_the_range(void **state)
 	for (uint64_t i = 0; i < ENTRIES; i++) {
 		uint64_t slot = 3 + prng_below(&r, SLOTS / PARTS) * PARTS;
 		uint64_t hash = slot << 57 | prng_next(&r) >> 7;
-		assert_int_equal(map_insert(&m, hash, i), 0);
+		assert_int_equal(insert(&m, hash, i), 0);
 	}
 	map_validate(&m);
 	assert_true(m.n_segments < m.max_segments);
@@ -191,7 +223,7 @@ static void test_map_overfull_refuses_and_stays_whole(void **state)
 	uint64_t taken = 0;
 	int rc = 0;
 	while (rc == 0) {
-		rc = map_insert(&m, prng_next(&r), taken);
+		rc = insert(&m, prng_next(&r), taken);
 		taken += rc == 0;
 		assert_true(taken < 100000);
 	}
@@ -207,7 +239,8 @@ static void test_map_overfull_refuses_and_stays_whole(void **state)
 }
 
 struct pair {
-	uint64_t hash, value;
+	uint64_t hash;
+	uint32_t value;
 };
 
 enum { PAIRS = 4000 };
@@ -264,16 +297,13 @@ static void run_model(uint64_t seed, bool crowded, unsigned steps)
 		bool growing = step / 6000 % 2 == 0;
 		if (model.n < PAIRS && prng_below(&r, 10) < (growing ? 7U : 3U)) {
 			struct pair p = {crowded ? crowded_hash(&r) : prng_next(&r), step};
-			if (map_insert(&m, p.hash, p.value) == 0)
+			if (insert(&m, p.hash, p.value) == 0)
 				model.v[model.n++] = p;
 		} else if (model.n > 0) {
 			unsigned victim = (unsigned)prng_below(&r, model.n);
-			struct map_slot *slot = find_pair(&m, model.v[victim]);
-			assert_non_null(slot);
-			if (step % 2 == 0)
-				map_erase(&m, model.v[victim].hash, slot);
-			else
-				map_remove(&m, model.v[victim].hash, model.v[victim].value);
+			struct pair p = model.v[victim];
+			assert_ptr_equal(map_slot_of(&m, p.hash, p.value), find_pair(&m, p));
+			map_remove(&m, p.hash, p.value);
 			assert_null(find_pair(&m, model.v[victim]));
 			model.v[victim] = model.v[--model.n];
 		}
@@ -326,7 +356,7 @@ static void test_map_scan_sees_everything_once(void **state)
 	struct prng r;
 	prng_seed(&r, 11);
 	for (uint64_t i = 0; i < SCANNED; i++)
-		assert_int_equal(map_insert(&m, prng_next(&r), i), 0);
+		assert_int_equal(insert(&m, prng_next(&r), i), 0);
 	uint64_t cursor = 0;
 	do {
 		uint64_t next = map_scan(&m, cursor, note, &s);
@@ -352,12 +382,12 @@ static void test_map_scan_misses_nothing_while_splitting(void **state)
 	prng_seed(&r, 12);
 	uint64_t n = 0;
 	for (; n < 500; n++)
-		assert_int_equal(map_insert(&m, prng_next(&r), n), 0);
+		assert_int_equal(insert(&m, prng_next(&r), n), 0);
 	uint64_t cursor = 0;
 	do {
 		cursor = map_scan(&m, cursor, note, &s);
 		for (unsigned i = 0; i < 300 && n < 2 * SCANNED; i++, n++)
-			assert_int_equal(map_insert(&m, prng_next(&r), n), 0);
+			assert_int_equal(insert(&m, prng_next(&r), n), 0);
 	} while (cursor != 0);
 	assert_true(n > SCANNED);
 	for (unsigned i = 0; i < 500; i++)
@@ -374,7 +404,7 @@ static void test_map_scan_takes_any_cursor(void **state)
 	struct prng r;
 	prng_seed(&r, 13);
 	for (uint64_t i = 0; i < SCANNED; i++)
-		assert_int_equal(map_insert(&m, prng_next(&r), i), 0);
+		assert_int_equal(insert(&m, prng_next(&r), i), 0);
 	assert_int_equal(map_scan(&m, UINT64_C(1) << 32, note, &s), 0);
 	assert_int_equal(map_scan(&m, UINT64_MAX, note, &s), 0);
 	for (unsigned i = 0; i < SCANNED; i++)
@@ -393,30 +423,28 @@ static void test_map_validate_sees_damage(void **state)
 	struct map m;
 	void *mem = map_new(&m, 1000);
 	for (uint64_t i = 0; i < 1000; i++)
-		assert_int_equal(map_insert(&m, (i << 54) | (i % 7 << 24), i), 0);
+		assert_int_equal(insert(&m, (i << 54) | (i % 7 << 24), i), 0);
 	map_validate(&m);
 	m.count++;
 	expect_assert_failure(map_validate(&m));
 	m.count--;
-	uint64_t hash = m.segments[0].hash;
-	m.segments[0].hash = ~hash;
+	hashes[0] ^= UINT64_C(1) << 63;
 	expect_assert_failure(map_validate(&m));
-	m.segments[0].hash = hash;
-	m.groups[0].tags[0] ^= 2;
+	hashes[0] ^= UINT64_C(1) << 63;
+	struct map_head head = m.groups[0].head;
+	m.groups[0].head.passed_bits = 0;
 	expect_assert_failure(map_validate(&m));
-	m.groups[0].tags[0] ^= 2;
-	m.groups[0].passed--;
+	m.groups[0].head = head;
+	m.groups[0].head.tags[0] ^= 2;
 	expect_assert_failure(map_validate(&m));
-	m.groups[0].passed++;
+	m.groups[0].head.tags[0] ^= 2;
+	m.groups[0].head.passed--;
+	expect_assert_failure(map_validate(&m));
+	m.groups[0].head.passed++;
 	map_validate(&m);
 	m.dir[0] = m.dir[((size_t)1 << m.depth) - 1];
 	expect_assert_failure(map_validate(&m));
 	free(mem);
-}
-
-static uint64_t hash_of(uint64_t group, uint64_t tag)
-{
-	return group << 28 | tag << 8;
 }
 
 /* Danger: the entry with its tag in the home group goes, and a held key looks free. */
@@ -425,14 +453,14 @@ static void test_map_remove_spares_another_entry_of_its_tag(void **state)
 	(void)state;
 	struct map m;
 	void *mem = map_new(&m, 100);
-	for (unsigned tag = 1; tag <= MAP_GROUP_TAGS; tag++)
-		assert_int_equal(map_insert(&m, hash_of(3, tag), tag), 0);
-	assert_int_equal(map_insert(&m, hash_of(3, 7) + 1, 100), 0);
-	map_remove(&m, hash_of(3, 7) + 1, 100);
+	for (unsigned tag = 1; tag <= MAP_GROUP_SLOTS; tag++)
+		assert_int_equal(insert(&m, hash_of(3, tag), tag), 0);
+	assert_int_equal(insert(&m, hash_of(3, 7) + 256, 100), 0);
+	map_remove(&m, hash_of(3, 7) + 256, 100);
 	assert_int_equal(value_of(&m, hash_of(3, 7)), 7);
-	assert_null(map_find(&m, hash_of(3, 7) + 1));
+	assert_null(map_find(&m, hash_of(3, 7) + 256));
 	map_validate(&m);
-	expect_assert_failure(map_remove(&m, hash_of(3, 7) + 1, 100));
+	expect_assert_failure(map_remove(&m, hash_of(3, 7) + 256, 100));
 	free(mem);
 }
 
@@ -444,14 +472,15 @@ static void test_map_search_ends_when_all_groups_were_passed(void **state)
 	void *mem = map_new(&m, 100);
 	for (unsigned g = 0; g < MAP_SEGMENT_GROUPS; g++) {
 		unsigned fillers = 0;
-		for (; map_taken_slots(&m, g) != MAP_GROUP_ALL; fillers++)
-			assert_int_equal(map_insert(&m, hash_of(g, 1), fillers), 0);
-		assert_int_equal(map_insert(&m, hash_of(g, 2 + g), g), 0);
+		for (; map_taken_slots(&m.groups[g]) != MAP_GROUP_ALL; fillers++)
+			assert_int_equal(insert(&m, hash_of(g, 1), 100 + fillers), 0);
+		assert_int_equal(insert(&m, hash_of(g, 2 + g), g), 0);
 		while (fillers > 0)
-			map_remove(&m, hash_of(g, 1), --fillers);
-		assert_int_equal(m.groups[g].passed, 1);
+			map_remove(&m, hash_of(g, 1), 100 + --fillers);
+		assert_int_equal(m.groups[g].head.passed, 1);
 	}
 	assert_null(map_find(&m, hash_of(5, 99)));
+	expect_assert_failure(map_slot_of(&m, hash_of(5, 7), 99));
 	assert_null(map_next(&m, hash_of(5, 7), map_find(&m, hash_of(5, 7))));
 	map_remove(&m, hash_of(5, 7), 5);
 	map_validate(&m);
@@ -466,14 +495,14 @@ static void test_map_tags_match_alike_on_all_processors(void **state)
 	prng_seed(&r, 14);
 	for (unsigned round = 0; round < 10000; round++) {
 		uint8_t tag = edges[round % sizeof edges];
-		struct map_group g = {.passed = edges[prng_below(&r, sizeof edges)]};
+		struct map_head g = {.passed = (uint16_t)(0x101 * tag), .passed_bits = tag};
 		unsigned expected = 0;
-		for (unsigned i = 0; i < MAP_GROUP_TAGS; i++) {
+		for (unsigned i = 0; i < MAP_GROUP_SLOTS; i++) {
 			g.tags[i] = edges[prng_below(&r, sizeof edges)];
 			expected |= (unsigned)(g.tags[i] == tag) << i;
 		}
-		assert_int_equal(map_group_match(&g, tag), expected);
-		assert_int_equal(map_group_match_words(&g, tag), expected);
+		assert_int_equal(map_match(&g, tag), expected);
+		assert_int_equal(map_match_words(&g, tag), expected);
 	}
 }
 

@@ -132,7 +132,7 @@ static const struct lease *live_at(const struct node *n, const struct key *k)
 	const struct map_slot *s = map_find(&n->engine->table.leases, hash);
 	if (s == NULL)
 		return NULL;
-	const struct lease *l = lease_at(n->engine, (uint32_t)s->value);
+	const struct lease *l = lease_at(n->engine, s->value);
 	return l->end_ns > n->time.slow_ns ? l : NULL;
 }
 

@@ -203,7 +203,9 @@ static void test_tomb_top_covers_graves_and_floor(void **state)
 	tombs_tick(&t, 2000);
 	assert_int_equal(tombs_floor(&t, 3), 40);
 	assert_int_equal(tombs_top(&t, 3), 40);
+	assert_int_equal(t.top, 40); /* above it a master looks at no tombstone */
 	tombs_raise_floor(&t, 3, 90, 2000);
+	assert_int_equal(t.top, 90);
 	assert_int_equal(tombs_top(&t, 3), 90);
 	assert_int_equal(tombs_top(&t, 4), 0);
 	free(mem);

@@ -21,7 +21,7 @@ static void describe(const struct engine *e, const struct log_record *r, struct 
 {
 	struct map_slot *s = map_find(&e->table.leases, r->hash);
 	for (; s != NULL; s = map_next(&e->table.leases, r->hash, s)) {
-		const struct lease *l = lease_at(e, (uint32_t)s->value);
+		const struct lease *l = lease_at(e, s->value);
 		if (ballot_eq(lease_uid(l), r->uid) && lease_is_visible(l) &&
 			lease_describe(e, l, ret))
 			return;

@@ -125,7 +125,8 @@ static bool on_trylock(
 		reply->verdict = VERDICT_RESYNC;
 		return true;
 	}
-	uint64_t maxn = free_maxn(e, hash);
+	/* Most ballots are above all that has ended here, and need no look at a tombstone. */
+	uint64_t maxn = m->uid.n > e->table.tombs.top ? 0 : free_maxn(e, hash);
 	bool may_equal = granted && is_mere_refusal(e, hash, m->uid.n);
 	if (m->uid.n < maxn || (m->uid.n == maxn && !may_equal)) {
 		reply->verdict = VERDICT_STALE;

@@ -98,6 +98,8 @@ void tombs_put(struct tombs *t, uint64_t hash, uint16_t slot, uint64_t n, uint64
 	uint64_t *max = &t->gen_max[t->generation % 2][slot];
 	if (n > *max)
 		*max = n;
+	if (n > t->top)
+		t->top = n;
 }
 
 bool tombs_forgot_early(const struct tombs *t, uint16_t slot, uint64_t now_ns)
@@ -120,12 +122,16 @@ void tombs_raise_floor(struct tombs *t, uint16_t slot, uint64_t n, uint64_t now_
 	CHECK(slot < t->slots);
 	if (n > t->floors[slot])
 		t->floors[slot] = n;
+	if (n > t->top)
+		t->top = n;
 	t->early_until_ns[slot] = now_ns + t->keep_ns;
 }
 
 void tombs_validate(const struct tombs *t)
 {
 	uint32_t per_slot = t->n_buckets / t->slots;
+	for (uint16_t slot = 0; slot < t->slots; slot++)
+		CHECK(tombs_top(t, slot) <= t->top);
 	for (uint32_t i = 0; i < t->n_buckets; i++) {
 		uint64_t n = t->buckets[i] >> TOMB_GENERATION_BITS;
 		CHECK(n <= tombs_top(t, (uint16_t)(i / per_slot)));

@@ -22,6 +22,7 @@ struct tombs {
 	uint64_t *buckets; /* [slots * per_slot] */
 	uint32_t n_buckets;
 	uint32_t generation;
+	uint64_t top;             /* no bucket and no floor is above it */
 	uint64_t rotate_ns;       /* when the current generation was begun */
 	uint64_t keep_ns;         /* T_tomb: engine_init() sets it */
 	uint64_t *floors;         /* [slots] */

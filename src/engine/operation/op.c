@@ -65,12 +65,17 @@ static uint64_t tag_hash(const struct engine *e, uint64_t tag)
 	return hash_mix(tag, e->cfg.cid);
 }
 
+uint64_t op_waiting_hash(const void *owner, uint32_t value)
+{
+	return tag_hash(owner, op_at(owner, value)->tag);
+}
+
 struct op *op_waiting(const struct engine *e, uint64_t tag)
 {
 	struct map_slot *s = map_find(&e->ops.waiting, tag_hash(e, tag));
-	while (s != NULL && op_at(e, (uint32_t)s->value)->tag != tag)
+	while (s != NULL && op_at(e, s->value)->tag != tag)
 		s = map_next(&e->ops.waiting, tag_hash(e, tag), s);
-	return s == NULL ? NULL : op_at(e, (uint32_t)s->value);
+	return s == NULL ? NULL : op_at(e, s->value);
 }
 
 /* Only what may wait long can be cancelled; the rest ends by itself. */

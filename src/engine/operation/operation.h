@@ -50,6 +50,7 @@ void op_prefetch_answers(const struct engine *e, uint32_t index);
 void op_free(struct engine *e, struct op *op);
 /* The waiting operation of this tag, or NULL. */
 struct op *op_waiting(const struct engine *e, uint64_t tag);
+map_hash_fn op_waiting_hash;
 /* Answer the client. The operation stays until op_free(). */
 struct result *op_reply(struct engine *e, struct op *op, enum outcome outcome);
 /* Answer the client, and free the operation. */

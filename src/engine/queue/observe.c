@@ -136,9 +136,9 @@ void queue_all_changed(struct engine *e)
 static const struct lease *entry_of(const struct engine *e, const struct op *op)
 {
 	const struct map_slot *s = map_find(&e->table.leases, op->hash);
-	while (s != NULL && !bytes_eq(lease_key(lease_at(e, (uint32_t)s->value)), op_key(e, op)))
+	while (s != NULL && !bytes_eq(lease_key(lease_at(e, s->value)), op_key(e, op)))
 		s = map_next(&e->table.leases, op->hash, s);
-	return s == NULL ? NULL : lease_at(e, (uint32_t)s->value);
+	return s == NULL ? NULL : lease_at(e, s->value);
 }
 
 void observe_validate(const struct engine *e, const struct op *op)

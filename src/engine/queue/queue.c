@@ -8,6 +8,12 @@ void queues_init(struct engine *e)
 	e->queues.touched = 0;
 }
 
+uint64_t queue_hash(const void *owner, uint32_t value)
+{
+	const struct engine *e = owner;
+	return e->queues.pool[value].hash;
+}
+
 static struct op *first_of(const struct engine *e, const struct queue *l)
 {
 	return op_at(e, (l->lock_head != 0 ? l->lock_head : l->watch_head) - 1);
@@ -40,10 +46,10 @@ static struct queue *queue_new(struct engine *e, uint64_t hash)
 void queue_drop(struct engine *e, struct queue *q)
 {
 	CHECK(q->count == 0);
-	uint64_t index = (uint64_t)(q - e->queues.pool);
+	uint32_t index = (uint32_t)(q - e->queues.pool);
 	map_remove(&e->queues.map, q->hash, index);
 	q->next_free = e->queues.free;
-	e->queues.free = (uint32_t)index + 1;
+	e->queues.free = index + 1;
 }
 
 bool queue_join(struct engine *e, struct op *op, bool watch)

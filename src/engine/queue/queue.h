@@ -5,6 +5,7 @@
 
 /* ---- queue.c: the waiters of this node ---- */
 void queues_init(struct engine *e);
+map_hash_fn queue_hash;
 struct queue *queue_look_up(const struct engine *e, uint64_t hash, struct bytes key);
 static inline struct queue *queue_find(const struct engine *e, uint64_t hash, struct bytes key)
 {
@@ -29,6 +30,7 @@ unsigned ticket_owner(const struct engine *e, const struct op *op);
 
 /* ---- tickets.c: the queue owner wakes the first waiter of all nodes ---- */
 void tickets_init(struct engine *e);
+map_hash_fn ticket_hash;
 /* STAND: a node takes a ticket, or gives it back. */
 void ticket_take(struct engine *e, uint8_t from, const struct msg *m);
 /* Wake the lowest ticket below @before. @ended: the lock has just ended. False: there is none. */

@@ -35,6 +35,11 @@ static struct bytes ticket_key(const struct engine *e, const struct ticket *t)
 	return bytes_of(arena_at(&e->table.arena, t->block), t->key_bytes);
 }
 
+uint64_t ticket_hash(const void *owner, uint32_t value)
+{
+	return ticket_at(owner, value)->hash;
+}
+
 void tickets_init(struct engine *e)
 {
 	wheel_init(
@@ -55,7 +60,7 @@ static struct ticket *ticket_find(
 		return NULL;
 	const struct map_slot *s = map_find(&e->tickets.map, hash);
 	for (; s != NULL; s = map_next(&e->tickets.map, hash, s)) {
-		struct ticket *t = ticket_at(e, (uint32_t)s->value);
+		struct ticket *t = ticket_at(e, s->value);
 		if (t->node == node && bytes_eq(ticket_key(e, t), key))
 			return t;
 	}
@@ -151,7 +156,7 @@ static struct ticket *first_of(
 	struct ticket *first = NULL;
 	const struct map_slot *s = map_find(&e->tickets.map, hash);
 	for (; s != NULL; s = map_next(&e->tickets.map, hash, s)) {
-		struct ticket *t = ticket_at(e, (uint32_t)s->value);
+		struct ticket *t = ticket_at(e, s->value);
 		bool counts = e->masters.linked[t->node] && t->state != TICKET_PROMISED &&
 			      (ended || t->state != TICKET_PASSED);
 		bool earlier = t->place < before;
@@ -179,7 +184,7 @@ bool ticket_wake_first(
 	uint64_t look_ns = e->now.slow_ns + LOOK_MS * NS_PER_MS;
 	for (const struct map_slot *i = map_find(&e->tickets.map, hash); ended && i != NULL;
 		i = map_next(&e->tickets.map, hash, i)) {
-		struct ticket *t = ticket_at(e, (uint32_t)i->value);
+		struct ticket *t = ticket_at(e, i->value);
 		if (t->state == TICKET_WAITS && t->due_ns > look_ns &&
 			bytes_eq(ticket_key(e, t), key))
 			due_at(e, t, look_ns);
@@ -195,7 +200,7 @@ bool ticket_is_woken(const struct engine *e, uint64_t hash, struct bytes key, ui
 {
 	const struct map_slot *s = e->tickets.used == 0 ? NULL : map_find(&e->tickets.map, hash);
 	for (; s != NULL; s = map_next(&e->tickets.map, hash, s)) {
-		const struct ticket *t = ticket_at(e, (uint32_t)s->value);
+		const struct ticket *t = ticket_at(e, s->value);
 		if (t->state == TICKET_WOKEN && t->node != node && bytes_eq(ticket_key(e, t), key))
 			return true;
 	}
@@ -308,7 +313,7 @@ static uint64_t first_until(struct engine *e, const struct ticket *t)
 	uint64_t until = head != NULL ? head->place : e->out.hlc;
 	const struct map_slot *s = map_find(&e->tickets.map, t->hash);
 	for (; s != NULL; s = map_next(&e->tickets.map, t->hash, s)) {
-		const struct ticket *o = ticket_at(e, (uint32_t)s->value);
+		const struct ticket *o = ticket_at(e, s->value);
 		if (o != t && o->state != TICKET_PROMISED && o->place < until &&
 			bytes_eq(ticket_key(e, o), ticket_key(e, t)))
 			until = o->place;

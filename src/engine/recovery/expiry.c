@@ -62,31 +62,40 @@ static void lease_due(struct engine *e, struct due due)
 		promise_pass_on(e, ref);
 }
 
-enum { EXPIRY_BATCHES = 32 }; /* of a step: many a lease is looked at and not over */
+enum {
+	EXPIRY_STEP = 32 * EXPIRY_BATCH, /* many a lease is looked at and not over */
+	HALF = EXPIRY_BATCH / 2,
+};
 
-/* Entries that end are spread over all memory: their cache lines are asked for a batch ahead. Only
- * the entry at hand is ever ended by its turn, so the others of the batch stay what they are. */
+/* The processor looks up the pages of several prefetches at once only if no work lies between. */
+static void prefetch_ends(const struct engine *e, const struct due *due, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		if (due[i].hash == 0)
+			continue;
+		(void)map_prefetch(&e->table.leases, due[i].hash);
+		tombs_prefetch(&e->table.tombs, due[i].hash);
+	}
+}
+
+/* Entries that end are spread over all memory. So each one waits in a ring for its cache lines,
+ * while those before it have their turns. A turn ends only the entry at hand. */
 void leases_tick(struct engine *e)
 {
-	struct due batch[EXPIRY_BATCH];
-	unsigned n = EXPIRY_BATCH;
-	for (unsigned k = 0; k < EXPIRY_BATCHES && n == EXPIRY_BATCH && effects_room(e); k++) {
-		for (n = 0; n < EXPIRY_BATCH; n++) {
-			batch[n].ref = wheel_pop(&e->table.wheel, e->now.slow_ns);
-			if (batch[n].ref == 0)
+	struct due ring[EXPIRY_BATCH];
+	unsigned taken = 0;
+	for (unsigned done = 0;; done++) {
+		while (taken - done < EXPIRY_BATCH && taken < EXPIRY_STEP && effects_room(e)) {
+			uint32_t ref = wheel_pop(&e->table.wheel, e->now.slow_ns);
+			if (ref == 0)
 				break;
-			__builtin_prefetch(lease_at(e, batch[n].ref));
-			__builtin_prefetch(lease_at(e, batch[n].ref)->data);
+			ring[taken++ % EXPIRY_BATCH] =
+				(struct due){ref, hash_if_needed(e, lease_at(e, ref))};
+			if (taken % HALF == 0)
+				prefetch_ends(e, &ring[(taken - HALF) % EXPIRY_BATCH], HALF);
 		}
-		for (unsigned i = 0; i < n; i++) {
-			batch[i].hash = hash_if_needed(e, lease_at(e, batch[i].ref));
-			if (batch[i].hash != 0)
-				lease_prefetch_index(e, batch[i].hash);
-		}
-		for (unsigned i = 0; i < n; i++)
-			if (batch[i].hash != 0)
-				(void)map_prefetch_slot(&e->table.leases, batch[i].hash);
-		for (unsigned i = 0; i < n; i++)
-			lease_due(e, batch[i]);
+		if (done == taken)
+			return;
+		lease_due(e, ring[done % EXPIRY_BATCH]);
 	}
 }

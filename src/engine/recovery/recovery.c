@@ -175,7 +175,7 @@ static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, c
 			return false;
 	}
 	/* Keys of one hash may be cut apart: the last one says where. */
-	bool cut = entry.key.len > 0 && map_stored_hash(hash_bytes(entry.key)) == m->cursor;
+	bool cut = entry.key.len > 0 && map_nonzero_hash(hash_bytes(entry.key)) == m->cursor;
 	p->key_bytes = (uint16_t)(cut ? entry.key.len : 0);
 	if (cut)
 		memcpy(p->key, entry.key.p, entry.key.len);

@@ -84,6 +84,7 @@ void learn_settle(struct engine *e, const struct slot_job *j, uint64_t hash, uin
 
 /* ---- repair.c: single keys ---- */
 void repairs_init(struct engine *e);
+map_hash_fn repair_hash;
 /* Is there room for as many as a few reports can bring? */
 bool repairs_have_room(const struct engine *e);
 /* Other masters may hold this key, and this one does not: ask them in a moment. */

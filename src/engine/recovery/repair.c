@@ -27,6 +27,11 @@ static uint32_t ref_of(const struct engine *e, const struct repair *h)
 	return (uint32_t)(h - repair_at(e, 1)) + 1;
 }
 
+uint64_t repair_hash(const void *owner, uint32_t value)
+{
+	return repair_at(owner, value)->hash;
+}
+
 void repairs_init(struct engine *e)
 {
 	wheel_init(&e->repairs.wheel, e->repairs.pool - sizeof(struct repair),
@@ -82,23 +87,17 @@ static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes k
 	return h;
 }
 
-static struct map_slot *find(const struct engine *e, uint64_t hash, struct bytes key)
-{
-	struct map_slot *s = map_find(&e->repairs.map, hash);
-	while (s != NULL && !bytes_eq(repair_key(e, repair_at(e, (uint32_t)s->value)), key))
-		s = map_next(&e->repairs.map, hash, s);
-	return s;
-}
-
 static struct repair *repair_of(const struct engine *e, uint64_t hash, struct bytes key)
 {
-	const struct map_slot *s = find(e, hash, key);
-	return s == NULL ? NULL : repair_at(e, (uint32_t)s->value);
+	const struct map_slot *s = map_find(&e->repairs.map, hash);
+	while (s != NULL && !bytes_eq(repair_key(e, repair_at(e, s->value)), key))
+		s = map_next(&e->repairs.map, hash, s);
+	return s == NULL ? NULL : repair_at(e, s->value);
 }
 
 static void repair_free(struct engine *e, struct repair *h)
 {
-	map_erase(&e->repairs.map, h->hash, find(e, h->hash, repair_key(e, h)));
+	map_remove(&e->repairs.map, h->hash, ref_of(e, h));
 	wheel_remove(&e->repairs.wheel, ref_of(e, h));
 	block_dispose(e, h->block, h->key_bytes);
 	h->state = REPAIR_FREE;

@@ -208,10 +208,10 @@ static void take_gone(struct engine *e, uint64_t hash, struct ballot uid)
 {
 	struct map_slot *s = map_find(&e->table.leases, hash);
 	for (; s != NULL; s = map_next(&e->table.leases, hash, s)) {
-		const struct lease *l = lease_at(e, (uint32_t)s->value);
+		const struct lease *l = lease_at(e, s->value);
 		if (!(l->flags & LEASE_COPY) || !ballot_eq(lease_uid(l), uid))
 			continue;
-		lease_end(e, hash, (uint32_t)s->value);
+		lease_end(e, hash, s->value);
 		return;
 	}
 }
@@ -332,7 +332,7 @@ static void page_answer(struct engine *e, uint32_t ref, const struct msg *m)
 	if (!take(e, ref, m, &last))
 		return;
 	/* Keys of one hash may be cut apart: the last one says where. */
-	bool cut = last.key.len > 0 && map_stored_hash(hash_bytes(last.key)) == m->cursor;
+	bool cut = last.key.len > 0 && map_nonzero_hash(hash_bytes(last.key)) == m->cursor;
 	p->key_bytes = (uint16_t)(cut ? last.key.len : 0);
 	if (cut)
 		memcpy(p->key, last.key.p, last.key.len);

@@ -1,25 +1,29 @@
 /* What became of the attempts of this coordinator to take a lock (protocol.md 2.11). */
 #include "engine/table/table.h"
 
-static uint64_t aborted_hash(const struct engine *e, uint64_t n)
+static uint64_t attempt_hash(const struct engine *e, uint64_t n)
 {
 	return hash_mix(n, e->cfg.cid);
 }
 
-static struct map_slot *aborted_find(const struct engine *e, uint64_t n)
+uint64_t aborted_hash(const void *owner, uint32_t value)
 {
-	struct map_slot *s = map_find(&e->table.aborted_map, aborted_hash(e, n));
-	while (s != NULL && s->value != n)
-		s = map_next(&e->table.aborted_map, aborted_hash(e, n), s);
+	const struct engine *e = owner;
+	return attempt_hash(e, e->table.aborted[value].n);
+}
+
+static const struct map_slot *aborted_find(const struct engine *e, uint64_t n)
+{
+	const struct map_slot *s = map_find(&e->table.aborted_map, attempt_hash(e, n));
+	while (s != NULL && e->table.aborted[s->value].n != n)
+		s = map_next(&e->table.aborted_map, attempt_hash(e, n), s);
 	return s;
 }
 
 static void aborted_forget_oldest(struct engine *e)
 {
-	uint64_t n = e->table.aborted[e->table.aborted_head].n;
-	struct map_slot *s = aborted_find(e, n);
-	if (s != NULL)
-		map_erase(&e->table.aborted_map, aborted_hash(e, n), s);
+	uint32_t oldest = e->table.aborted_head;
+	map_remove(&e->table.aborted_map, aborted_hash(e, oldest), oldest);
 	e->table.aborted_head = (e->table.aborted_head + 1) % ABORTED_MAX;
 	e->table.n_aborted--;
 }
@@ -32,11 +36,11 @@ void aborted_remember(struct engine *e, uint64_t n, uint32_t lease_ms)
 		return;
 	if (e->table.n_aborted == ABORTED_MAX)
 		aborted_forget_oldest(e);
-	if (map_insert(&e->table.aborted_map, aborted_hash(e, n), n) != 0)
+	uint32_t at = (e->table.aborted_head + e->table.n_aborted) % ABORTED_MAX;
+	if (map_insert(&e->table.aborted_map, attempt_hash(e, n), at) != 0)
 		return;
 	uint64_t length_ns = more_drift(e, lease_ms * NS_PER_MS + e->attempt_ns);
-	e->table.aborted[(e->table.aborted_head + e->table.n_aborted) % ABORTED_MAX] =
-		(struct aborted){.n = n, .until_ns = e->now.fast_ns + length_ns};
+	e->table.aborted[at] = (struct aborted){.n = n, .until_ns = e->now.fast_ns + length_ns};
 	e->table.n_aborted++;
 }
 

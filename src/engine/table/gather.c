@@ -20,10 +20,9 @@ struct gathering {
 static void gather(void *arg, struct map_slot entry)
 {
 	struct gathering *g = arg;
-	if (entry.hash < g->from || slot_of(g->e, entry.hash) != g->slot)
-		return;
-	__builtin_prefetch(lease_at(g->e, (uint32_t)entry.value));
-	g->ret[g->n++] = (struct gathered){entry.hash, (uint32_t)entry.value};
+	uint64_t hash = map_nonzero_hash(lease_hash(g->e, entry.value));
+	if (hash >= g->from && slot_of(g->e, hash) == g->slot)
+		g->ret[g->n++] = (struct gathered){hash, entry.value};
 }
 
 int key_cmp(struct bytes a, struct bytes b)

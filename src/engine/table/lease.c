@@ -7,15 +7,20 @@ static size_t block_bytes(const struct lease *l)
 	return sizeof *l + l->key_bytes + l->value_bytes;
 }
 
-/* lease_find() from @s on. Not inlined: its calls would make the usual case save registers. */
-__attribute__((noinline)) static uint32_t find_from(
-	struct engine *e, uint64_t hash, struct bytes key, const struct map_slot *s)
+uint64_t lease_hash(const void *owner, uint32_t value)
 {
-	while (s != NULL && !bytes_eq(lease_key(lease_at(e, (uint32_t)s->value)), key))
+	return hash_bytes(lease_key(lease_at(owner, value)));
+}
+
+/* Not inlined: its calls would make the usual cases of lease_find() save registers. */
+__attribute__((noinline)) static uint32_t search(struct engine *e, uint64_t hash, struct bytes key)
+{
+	const struct map_slot *s = map_find(&e->table.leases, hash);
+	while (s != NULL && !bytes_eq(lease_key(lease_at(e, s->value)), key))
 		s = map_next(&e->table.leases, hash, s);
 	if (s == NULL)
 		return 0;
-	uint32_t ref = (uint32_t)s->value;
+	uint32_t ref = s->value;
 	/* Exactness of an end comes from comparing it here, not from the wheel. */
 	const struct lease *l = lease_at(e, ref);
 	if (e->now.slow_ns < l->end_ns || (l->flags & LEASE_IN_REPAIR) ||
@@ -28,13 +33,14 @@ __attribute__((noinline)) static uint32_t find_from(
 
 uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key)
 {
-	const struct map_slot *s = map_find(&e->table.leases, hash);
+	struct map_group *home = map_home(&e->table.leases, hash);
+	const struct map_slot *s = map_guess(home, hash);
 	if (s == NULL)
-		return 0;
-	const struct lease *l = lease_at(e, (uint32_t)s->value);
-	if (e->now.slow_ns < l->end_ns && bytes_eq_usual(lease_key(l), key))
-		return (uint32_t)s->value;
-	return find_from(e, hash, key, s);
+		return map_may_have_passed(&home->head, hash) ? search(e, hash, key) : 0;
+	const struct lease *l = lease_at(e, s->value);
+	if (e->now.slow_ns < l->end_ns && bytes_eq(lease_key(l), key))
+		return s->value;
+	return search(e, hash, key);
 }
 
 struct lease *lease_shown(struct engine *e, uint64_t hash, struct bytes key)
@@ -635,13 +641,4 @@ uint32_t lease_block(struct engine *e, uint64_t hash, struct bytes key)
 	count_lease(e, l, 1);
 	lease_rearm(e, ref);
 	return ref;
-}
-
-/* GCC finds at link time that a function which only prefetches has no effect, and drops calls of it
- * that are not inlined. An empty asm statement counts as an effect. */
-void lease_prefetch_index(const struct engine *e, uint64_t hash)
-{
-	__asm__ volatile("");
-	map_prefetch(&e->table.leases, hash);
-	tombs_prefetch(&e->table.tombs, hash);
 }

@@ -20,6 +20,11 @@ struct bytes name_at(const struct engine *e, uint32_t ref)
 	return ref == 0 ? (struct bytes){0} : bytes_of(at(e, ref)->data, at(e, ref)->bytes);
 }
 
+uint64_t name_hash(const void *owner, uint32_t value)
+{
+	return hash_bytes(name_at(owner, value));
+}
+
 static uint32_t refer_to(struct engine *e, uint32_t ref)
 {
 	e->table.names_idle -= at(e, ref)->refs == 0;
@@ -36,10 +41,10 @@ uint32_t name_take(struct engine *e, struct bytes name)
 		return refer_to(e, e->table.last_name);
 	uint64_t hash = hash_bytes(name);
 	struct map_slot *s = map_find(&e->table.names, hash);
-	while (s != NULL && !bytes_eq(name_at(e, (uint32_t)s->value), name))
+	while (s != NULL && !bytes_eq(name_at(e, s->value), name))
 		s = map_next(&e->table.names, hash, s);
 	if (s != NULL)
-		return refer_to(e, (uint32_t)s->value);
+		return refer_to(e, s->value);
 	size_t bytes = sizeof(struct name) + name.len;
 	uint32_t ref = arena_alloc(&e->table.arena, bytes);
 	if (ref == 0)
@@ -71,8 +76,8 @@ struct sweep {
 static void pick_idle(void *arg, struct map_slot slot)
 {
 	struct sweep *w = arg;
-	if (w->n < NAMES_SWEEP && at(w->e, (uint32_t)slot.value)->refs == 0)
-		w->refs[w->n++] = (uint32_t)slot.value;
+	if (w->n < NAMES_SWEEP && at(w->e, slot.value)->refs == 0)
+		w->refs[w->n++] = slot.value;
 }
 
 void names_tick(struct engine *e)

@@ -6,11 +6,11 @@
 /* What --max-memory bounds: entries and their index. */
 static inline uint64_t table_bytes(const struct engine *e)
 {
-	return e->table.arena.used_bytes + map_used_bytes(&e->table.leases) +
-	       map_used_bytes(&e->table.names);
+	return e->table.arena.used_bytes + e->table.leases.used_bytes + e->table.names.used_bytes;
 }
 
 /* ---- lease.c ---- */
+map_hash_fn lease_hash;
 /* Reference of the key's entry, or 0. An entry that is over is removed. */
 uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key);
 /* The lock that readers of this node see, or NULL. */
@@ -53,8 +53,6 @@ uint64_t free_maxn(const struct engine *e, uint64_t hash);
 void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear);
 /* Look at the entry again after T_promise, or at its end if that is earlier. */
 void lease_rearm(struct engine *e, uint32_t ref);
-/* Load the cache lines that lease_find() reads first. */
-void lease_prefetch_index(const struct engine *e, uint64_t hash);
 
 /* Read the next entry of a peer's report or log; false: it is malformed. A faulty peer must not
  * shut a key for good, so the remaining time is cut to what no true lease exceeds. */
@@ -100,12 +98,14 @@ uint64_t slot_gather(const struct engine *e, uint16_t slot, uint64_t from,
 	struct gathered ret[MAP_SEGMENT_SLOTS], unsigned *ret_n);
 
 /* ---- names.c ---- */
+map_hash_fn name_hash;
 uint32_t name_take(struct engine *e, struct bytes name); /* 0: no name, or no room */
 void name_drop(struct engine *e, uint32_t ref);
 struct bytes name_at(const struct engine *e, uint32_t ref);
 void names_tick(struct engine *e);
 
 /* ---- attempts.c ---- */
+map_hash_fn aborted_hash;
 /* This coordinator has given up its attempt @n. */
 void aborted_remember(struct engine *e, uint64_t n, uint32_t lease_ms);
 void aborted_tick(struct engine *e);

@@ -54,18 +54,17 @@ static void print_tags(struct print *p, const struct map *m)
 {
 	CHECK(m->n_segments == 1);
 	print_word(p, m->count);
-	if (m->count != 0)
-		print_bytes(p, m->groups, MAP_SEGMENT_GROUPS * sizeof *m->groups);
+	for (size_t g = 0; m->count != 0 && g < MAP_SEGMENT_GROUPS; g++)
+		PRINT(p, m->groups[g].head);
 }
 
 static void print_table(struct print *p, const struct engine *e)
 {
 	const struct table *t = &e->table;
 	print_tags(p, &t->leases);
-	for (size_t g = 0; g < MAP_SEGMENT_GROUPS; g++)
-		for (unsigned mask = map_taken_slots(&t->leases, g); mask != 0; mask &= mask - 1)
-			print_entry(p, e,
-				lease_at(e, (uint32_t)map_first_slot(&t->leases, g, mask)->value));
+	for (struct map_group *g = t->leases.groups; g < t->leases.groups + MAP_SEGMENT_GROUPS; g++)
+		for (unsigned mask = map_taken_slots(g); mask != 0; mask &= mask - 1)
+			print_entry(p, e, lease_at(e, map_first_slot(g, mask)->value));
 	print_wheel(p, &t->wheel);
 	print_tombs(p, &t->tombs);
 	for (unsigned i = 0; i < RELEASES_NOTED; i++) {

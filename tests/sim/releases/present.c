@@ -9,7 +9,7 @@ RELEASE_ENTRIES_MATCH(LEASE_UNCONFIRMED, LEASE_IN_DOUBT, LEASE_IN_REPAIR, LEASE_
 static const struct lease *entry(const struct engine *e, uint64_t hash)
 {
 	const struct map_slot *s = map_find(&e->table.leases, hash);
-	return s == NULL ? NULL : lease_at(e, (uint32_t)s->value);
+	return s == NULL ? NULL : lease_at(e, s->value);
 }
 
 static uint64_t entries(const struct engine *e)
