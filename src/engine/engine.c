@@ -186,6 +186,9 @@ static void on_op(struct engine *e, const struct op_request *r)
 		read_local(e, r);
 		return;
 	}
+	if ((r->kind == OP_LOCK && alone_lock(e, r)) ||
+		(r->kind == OP_RELEASE && alone_release(e, r)))
+		return;
 	struct op *op = op_new(e, r);
 	if (op == NULL) {
 		e->stats.limit++;

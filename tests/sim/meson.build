@@ -47,7 +47,7 @@ test('sim_engine', sim, args: ['--level', 'engine', '--seed', '1', '--runs', '50
 test('sim_shard', sim, args: ['--level', 'shard', '--seed', '1', '--runs', '20', '--events', '20000'],
     suite: 'sim', timeout: 300)
 # A single master answers in the step that brings a request; it has to be the answer that others wait for.
-test('sim_alone', sim, args: ['--nodes', '1', '--level', 'engine', '--seed', '1', '--runs', '30', '--events', '20000'],
+test('sim_alone', sim, args: ['--nodes', '1', '--level', 'engine', '--twice', '--seed', '1', '--runs', '30', '--events', '20000'],
     suite: 'sim', timeout: 300)
 test('sim_at_once', sim, args: ['--nodes', '1', '--level', 'shard', '--twice', '--seed', '1', '--runs', '20', '--events', '20000'],
     suite: 'sim', timeout: 300)

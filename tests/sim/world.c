@@ -184,6 +184,7 @@ static void engine_configs(struct world *w)
 			.max_leases = 256,
 			.max_ops = 64,
 			.max_waiters_per_key = 16,
+			.always_rounds = w->opt->keep_calls,
 			/* In half of the runs keys share one; without a draw. */
 			.tomb_buckets = w->seed % 4 < 2 ? 0 : (uint32_t)(w->seed % 4 - 1)};
 		c->slots = w->opt->sizes ? 1 + w->seed / 4 % 2 : w->node[1].cfg.slots;

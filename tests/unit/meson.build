@@ -46,6 +46,7 @@ unit_tests = [
     ['engine_outcomes', files('test_engine_outcomes.c'), [fixture, engine_dep]],
     ['engine_peek', files('test_engine_peek.c'), [fixture, engine_dep, threads]],
     ['engine_promises', files('test_engine_promises.c'), [fixture, engine_dep]],
+    ['only_master', files('test_only_master.c'), [fixture, engine_dep]],
     ['recovery_alone', files('test_recovery_alone.c'), [fixture, engine_dep]],
     ['recovery_equal_hashes', files('test_recovery_equal_hashes.c'), [fixture, engine_dep]],
     ['recovery_half_promised', files('test_recovery_half_promised.c'), [fixture, engine_dep]],

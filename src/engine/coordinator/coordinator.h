@@ -24,6 +24,10 @@ static inline uint64_t lease_valid_ms(const struct engine *e, const struct op *o
 /* ---- steps.c ---- */
 extern const struct op_steps op_steps[OP_STATES];
 
+/* ---- alone.c: true if the request is answered ---- */
+bool alone_lock(struct engine *e, const struct op_request *r);
+bool alone_release(struct engine *e, const struct op_request *r);
+
 /* ---- config.c ---- */
 void config_init(struct engine *e);
 void config_change(struct engine *e, const struct engine_members *m);
@@ -59,6 +63,8 @@ void prepare_timeout(struct engine *e, struct op *op); /* also of ACCEPT */
 
 /* ---- release.c ---- */
 void release_start(struct engine *e, struct op *op);
+/* Can a RELEASE that is sent now land before @deadline_ns, on the fast clock? */
+bool release_can_land(const struct engine *e, uint64_t deadline_ns);
 /* Does the client want to release this grant, with this value? */
 bool release_is_of(const struct engine *e, const struct op *op, uint64_t token, struct bytes value);
 /* May it take the instance that the masters have promised? The next holder may use the same value.

@@ -53,18 +53,17 @@ void lock_start(struct engine *e, struct op *op)
 	}
 }
 
-static struct msg trylock(const struct engine *e, const struct op *op)
+static void trylock(const struct engine *e, const struct op *op, struct msg *ret)
 {
-	return (struct msg){
-		.type = MSG_TRYLOCK,
-		.uid = op->uid,
-		.prev = op->prev,
-		.lease_ms = op->ttl_ms,
-		.node = e->cfg.self,
-		.flags = MSG_HAS_VALUE,
-		.value = op_value(e, op),
-		.name = op_client(e, op),
-	};
+	msg_clear(ret);
+	ret->type = MSG_TRYLOCK;
+	ret->flags = MSG_HAS_VALUE;
+	ret->node = e->cfg.self;
+	ret->uid = op->uid;
+	ret->prev = op->prev;
+	ret->lease_ms = op->ttl_ms;
+	ret->value = op_value(e, op);
+	ret->name = op_client(e, op);
 }
 
 /* The end of the attempt, or the next repetition of its TRYLOCK. */
@@ -110,7 +109,8 @@ void lock_attempt(struct engine *e, struct op *op)
 	op->t0_ns = e->now.fast_ns;
 	op->t0_slow_ns = e->now.slow_ns;
 	op->uid = (struct ballot){ballot_next(e), e->cfg.cid};
-	struct msg m = trylock(e, op);
+	struct msg m;
+	trylock(e, op, &m);
 	attempt_begins(e, op);
 	round_begin(e, op, &m, mask);
 	round_self(e, op, &m, attempt_due_ns(e, op));
@@ -134,7 +134,8 @@ static void ask_again(struct engine *e, const struct op *op)
 			mask |= (uint16_t)(1u << i);
 	if (mask == 0)
 		return;
-	struct msg m = trylock(e, op);
+	struct msg m;
+	trylock(e, op, &m);
 	m.flags |= MSG_GRANTED;
 	op_tell(e, op, &m, mask);
 }
@@ -561,7 +562,8 @@ static void attempt_timer(struct engine *e, struct op *op)
 		failed(e, op);
 		return;
 	}
-	struct msg m = trylock(e, op);
+	struct msg m;
+	trylock(e, op, &m);
 	op->repeated = true;
 	round_repeat(e, op, &m);
 	op_timer(e, op, due_ns);

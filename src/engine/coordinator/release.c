@@ -89,7 +89,12 @@ static void unknown(struct engine *e, struct op *op)
 /* Once more before the operation ends, with the time that its messages may take to land. */
 static bool may_send_again(const struct engine *e, const struct op *op)
 {
-	return e->now.fast_ns + e->landed_ns + e->landed_ns / 4 <= op->deadline_ns;
+	return release_can_land(e, op->deadline_ns);
+}
+
+bool release_can_land(const struct engine *e, uint64_t deadline_ns)
+{
+	return e->now.fast_ns + e->landed_ns + e->landed_ns / 4 <= deadline_ns;
 }
 
 static uint64_t next_repeat_ns(const struct engine *e)

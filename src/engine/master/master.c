@@ -94,6 +94,34 @@ static bool is_mere_refusal(const struct engine *e, uint64_t hash, uint64_t n)
 	return n > e->table.told_n[hash % TOLD_MAX] && n > e->table.learnt_n;
 }
 
+uint32_t master_vote_on_free_key(
+	struct engine *e, uint64_t hash, const struct msg *m, struct msg *reply)
+{
+	bool granted = (m->flags & MSG_GRANTED) != 0;
+	if (master_lingers(e)) {
+		reply->verdict = VERDICT_RESYNC;
+		return 0;
+	}
+	/* Most ballots are above all that has ended here, and need no look at a tombstone. */
+	uint64_t maxn = m->uid.n > e->table.tombs.top ? 0 : free_maxn(e, hash);
+	bool may_equal = granted && is_mere_refusal(e, hash, m->uid.n);
+	if (m->uid.n < maxn || (m->uid.n == maxn && !may_equal)) {
+		reply->verdict = VERDICT_STALE;
+		reply->n = maxn;
+		e->stats.stale++;
+		return 0;
+	}
+	if (!ballot_cover(e, m->uid.n)) {
+		reply->verdict = VERDICT_CEIL;
+		return 0;
+	}
+	uint32_t ref = lease_new(e, hash, m);
+	reply->verdict = ref != 0 ? VERDICT_ACK : VERDICT_LIMIT;
+	if (e->tickets.used > 0 && ref != 0)
+		e->hooks->granted(e, hash, m->key, m->node);
+	return ref;
+}
+
 static bool on_trylock(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -121,26 +149,7 @@ static bool on_trylock(
 		ask_if_overdue(e, ref);
 		return answer_if_covered(e, m->uid.n, reply);
 	}
-	if (master_lingers(e)) {
-		reply->verdict = VERDICT_RESYNC;
-		return true;
-	}
-	/* Most ballots are above all that has ended here, and need no look at a tombstone. */
-	uint64_t maxn = m->uid.n > e->table.tombs.top ? 0 : free_maxn(e, hash);
-	bool may_equal = granted && is_mere_refusal(e, hash, m->uid.n);
-	if (m->uid.n < maxn || (m->uid.n == maxn && !may_equal)) {
-		reply->verdict = VERDICT_STALE;
-		reply->n = maxn;
-		e->stats.stale++;
-		return true;
-	}
-	if (!ballot_cover(e, m->uid.n)) {
-		reply->verdict = VERDICT_CEIL;
-		return true;
-	}
-	reply->verdict = lease_new(e, hash, m) != 0 ? VERDICT_ACK : VERDICT_LIMIT;
-	if (e->tickets.used > 0 && reply->verdict == VERDICT_ACK)
-		e->hooks->granted(e, hash, m->key, m->node);
+	(void)master_vote_on_free_key(e, hash, m, reply);
 	return true;
 }
 

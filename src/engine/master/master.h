@@ -7,6 +7,10 @@
 /* Answer a request that is no CONFIRM, QUERY or SYNC. @hash: of its key. False: the master is
  * silent. */
 bool master_handle(struct engine *e, uint64_t hash, const struct msg *m, struct msg *reply);
+/* Steps 4 to 6 of TRYLOCK (protocol.md 2.5): the slot votes, the key has no entry, and the lease is
+ * not too long. Sets the verdict. Returns the new entry; 0: the verdict is no ACK. */
+uint32_t master_vote_on_free_key(
+	struct engine *e, uint64_t hash, const struct msg *m, struct msg *reply);
 void master_confirm(struct engine *e, uint64_t hash, const struct msg *m);
 
 /* ---- report.c ---- */

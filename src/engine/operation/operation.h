@@ -43,6 +43,11 @@ static inline void attempt_ends(struct engine *e, const struct op *op)
 
 /* ---- op.c ---- */
 struct op *op_new(struct engine *e, const struct op_request *r); /* NULL: full */
+static inline bool ops_have_room(const struct engine *e)
+{
+	return e->ops.free != 0 || e->ops.touched < e->cfg.max_ops;
+}
+
 /* Copy the texts that are still in its event: the operation has to wait. */
 void op_keep(struct op *op);
 /* Ask for the cache lines of the answers to the operation at @index. */
@@ -111,6 +116,8 @@ enum { REPEAT_MS = 100 };
 uint64_t repeat_load_ns(const struct engine *e);
 /* Do answers still count? */
 bool round_in_window(const struct engine *e, const struct op *op);
+/* Count a round of @took_ns into the estimate of a round trip. */
+void round_rtt_add(struct engine *e, uint64_t took_ns);
 void round_rtt(struct engine *e, const struct op *op);
 /* The same of a round that was refused. It may have stood still for any time, so it counts less. */
 void round_rtt_refused(struct engine *e, const struct op *op);

@@ -267,16 +267,21 @@ __attribute__((cold)) static bool slow_round_counts(struct engine *e, uint64_t t
 	return true;
 }
 
+void round_rtt_add(struct engine *e, uint64_t took_ns)
+{
+	e->rtt_ns += took_ns / 8;
+	e->rtt_ns -= e->rtt_ns / 8;
+	if (e->rtt_ns < 50000)
+		e->rtt_ns = 50000;
+}
+
 /* What a round took beyond @most_ns may be the time of a loss, or of a pause. */
 static void note_rtt(struct engine *e, const struct op *op, uint64_t most_ns)
 {
 	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
 	if (took_ns >= REPEAT_MS * NS_PER_MS && !slow_round_counts(e, took_ns))
 		return;
-	e->rtt_ns += (took_ns < most_ns ? took_ns : most_ns) / 8;
-	e->rtt_ns -= e->rtt_ns / 8;
-	if (e->rtt_ns < 50000)
-		e->rtt_ns = 50000;
+	round_rtt_add(e, took_ns < most_ns ? took_ns : most_ns);
 }
 
 void round_rtt(struct engine *e, const struct op *op)

@@ -43,6 +43,7 @@ struct engine_config {
 	uint64_t seed;         /* new at each start: for jitter, and the names of updates */
 	uint64_t ceiling_n;    /* durable ballot ceiling; BALLOT_MAX: no state file */
 	uint64_t start_n;      /* hybrid clock starts above this */
+	bool always_rounds;    /* also as the only master: the simulator compares */
 };
 
 /* W_ceil of protocol.md 2.1, in ballot units: how far ahead the ceiling is reserved. */

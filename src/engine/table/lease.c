@@ -43,6 +43,13 @@ uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key)
 	return search(e, hash, key);
 }
 
+bool lease_is_absent(const struct engine *e, uint64_t hash)
+{
+	struct map_group *home = map_home(&e->table.leases, hash);
+	return (map_guess(home, hash) == NULL && !map_may_have_passed(&home->head, hash)) ||
+	       map_find(&e->table.leases, hash) == NULL;
+}
+
 struct lease *lease_shown(struct engine *e, uint64_t hash, struct bytes key)
 {
 	uint32_t ref = lease_find(e, hash, key);
@@ -100,6 +107,13 @@ static bool bytes_fit(struct engine *e, size_t more)
 		return true;
 	e->stats.memory_full++;
 	return false;
+}
+
+bool lease_has_room(const struct engine *e, size_t data_bytes)
+{
+	size_t more = MAP_GROWTH_BYTES + sizeof(struct lease) + data_bytes;
+	return e->table.leases.count < e->table.budgets.leases.mine &&
+	       table_bytes(e) + more <= e->table.budgets.bytes.mine;
 }
 
 /* Room for an entry of this key, in the table already; 0: none. */

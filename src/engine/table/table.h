@@ -13,6 +13,10 @@ static inline uint64_t table_bytes(const struct engine *e)
 map_hash_fn lease_hash;
 /* Reference of the key's entry, or 0. An entry that is over is removed. */
 uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key);
+/* True: no key of this hash has an entry, not even one that is over. */
+bool lease_is_absent(const struct engine *e, uint64_t hash);
+/* True: this thread's part of the budgets has room for an entry with so much key and value. */
+bool lease_has_room(const struct engine *e, size_t data_bytes);
 /* The lock that readers of this node see, or NULL. */
 struct lease *lease_shown(struct engine *e, uint64_t hash, struct bytes key);
 /* Store the promise that a TRYLOCK asks for; 0: no room. */
