@@ -26,6 +26,7 @@ login_crowd = executable('login-crowd', 'login_crowd.c',
 training = executable('training', 'training.c', 'shards.c', build_by_default: false,
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc)
 test('training', training, args: '3', suite: 'build')
+test('training_threads', training, args: '1x2', suite: 'build')
 
 # For bench/compare only.
 nghttp2 = dependency('libnghttp2', required: false)

@@ -1,6 +1,6 @@
 /* A day of a node in short: what clients ask of locks, in about the shares in which they do. The
  * package build runs this to show the compiler which ways through the code are common
- * (tools/package.d/train). usage: training MASTERS */
+ * (tools/package.d/train). usage: training MASTERS|1x2; the latter is one master of two threads. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,13 +66,17 @@ static void ask(unsigned masters, const char *line, unsigned key, unsigned keys)
 
 int main(int argc, char **argv)
 {
-	unsigned long masters = argc == 2 ? strtoul(argv[1], NULL, 10) : 0;
+	char *end = "";
+	unsigned long masters = argc == 2 ? strtoul(argv[1], &end, 10) : 0;
 	if (masters < 1 || masters > MASTERS_MAX) {
-		(void)fprintf(stderr, "usage: training MASTERS\n");
+		(void)fprintf(stderr, "usage: training MASTERS|1x2\n");
 		return 1;
 	}
 	log_set_level(LOG_ERROR);
-	shards_start((unsigned)masters, false);
+	if (*end == 'x')
+		shards_start_threads();
+	else
+		shards_start((unsigned)masters, false);
 	unsigned key = 0;
 	for (size_t s = 0; s < sizeof day / sizeof *day; s++) {
 		for (unsigned round = 0; round < day[s].rounds; round++) {

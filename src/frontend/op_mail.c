@@ -55,13 +55,6 @@ _Static_assert(
 _Static_assert(OP_OBSERVE < 1 << 4 && OUT_LIMIT < 1 << 4, "kinds and outcomes fit");
 _Static_assert(CLIENT_NAME_MAX_BYTES <= UINT8_MAX && VALUE_MAX_BYTES <= UINT16_MAX, "lengths fit");
 
-static uint8_t *put_view(uint8_t *p, struct bytes b)
-{
-	if (b.len > 0)
-		memcpy(p, b.p, b.len);
-	return p + b.len;
-}
-
 static struct bytes take_view(const uint8_t **p, uint32_t len)
 {
 	struct bytes b = bytes_of(*p, len);
@@ -91,10 +84,10 @@ void op_mail_send(struct shard *s, unsigned to, const struct op_request *op)
 		.kind = (uint16_t)op->kind,
 		.client_bytes = (uint8_t)op->client.len,
 	};
-	uint8_t *p = put_view((uint8_t *)(m + 1), op->key);
-	p = put_view(p, op->value);
-	p = put_view(p, op->new_value);
-	put_view(p, op->client);
+	uint8_t *p = bytes_put((uint8_t *)(m + 1), op->key);
+	p = bytes_put(p, op->value);
+	p = bytes_put(p, op->new_value);
+	(void)bytes_put(p, op->client);
 }
 
 void op_mail_take(const struct shard *s, const void *body, size_t bytes, struct op_request *ret)
@@ -177,7 +170,7 @@ void result_mail_send(struct shard *s, unsigned to, const struct result *r)
 	};
 	if (r->outcome == OUT_LIMIT)
 		m->limit = r->limit;
-	put_view(put_view((uint8_t *)(m + 1), r->value), r->client);
+	(void)bytes_put(bytes_put((uint8_t *)(m + 1), r->value), r->client);
 }
 
 void result_mail_take(const void *body, size_t bytes, struct result *ret)
