@@ -117,7 +117,8 @@ void conn_receive(struct conn *conn)
 			return;
 		/* TLS 1.3 refuses the certificate of a client after the client's handshake. */
 		if (n == -EPROTO && conn->lane == LANE_PULSE && conn->state == CONN_GREETING) {
-			conn_fail(conn, LOCKER_REFUSED, "refused TLS");
+			conn_fail(
+				conn, LOCKER_REFUSED, "refused TLS: %s", conn_error(conn, (int)n));
 			return;
 		}
 		if (n <= 0) {

@@ -1,6 +1,7 @@
 #include "node/certificates.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/log.h"
 
@@ -60,15 +61,22 @@ static void take_over(struct certificates *c, struct tls_context *next)
 	atomic_store_explicit(&c->counts->ca_until, c->ca.dates.until, memory_order_relaxed);
 }
 
-/* A revocation must not wait for the node's own certificate. */
-static void load_beside_the_old_certificate(struct certificates *c)
+/* A revocation must not wait for the node's own certificate. @why_not: the caller logs that. */
+static void load_beside_the_old_certificate(struct certificates *c, const char *why_not)
 {
+	bool tried_before = c->files.wrong_at != 0;
+	if (tried_before && !c->lists_wait)
+		return;
 	char why[TLS_WHY_BYTES];
 	struct tls_server files = c->server;
 	files.shown = c->context;
 	struct tls_context *next = tls_server_new(&files, why);
-	if (next == NULL)
+	c->lists_wait = next == NULL;
+	if (next == NULL) {
+		if (!tried_before && strcmp(why, why_not) != 0)
+			log_warn("%s; the CAs and lists for clients stay as they were", why);
 		return;
+	}
 	take_over(c, next);
 	log_info("the files about certificates of clients are in force; only %s and its key wait",
 		files.cert);
@@ -87,9 +95,8 @@ static bool load(void *arg, const struct clocks *now, char *why)
 		return true;
 	}
 	tls_context_unref(next);
-	bool tried_before = c->files.wrong_at != 0;
-	if (c->context != NULL && c->server.cacert != NULL && !tried_before)
-		load_beside_the_old_certificate(c);
+	if (c->context != NULL && c->server.cacert != NULL)
+		load_beside_the_old_certificate(c, why);
 	return false;
 }
 

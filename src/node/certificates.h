@@ -12,6 +12,7 @@ struct certificates {
 	struct tls_expiry own, ca, crl;
 	struct tls_context *context;
 	struct tls_counts *counts;
+	bool lists_wait; /* the CAs and lists for clients failed beside the old certificate, too */
 };
 
 /* The strings of @server have to stay, and @c must not move. False, and a whole sentence in @why

@@ -170,7 +170,8 @@ struct tls_context *tls_server_new(const struct tls_server *files, char *why)
 	struct tls_context *c = context_new(why);
 	if (c == NULL)
 		return NULL;
-	bool good = context_may_read(files->cert, why) && context_may_read(files->key, why) &&
+	bool good = (files->shown != NULL || (context_may_read(files->cert, why) &&
+						     context_may_read(files->key, why))) &&
 		    context_may_read(files->cacert, why) && context_may_read(files->crl, why) &&
 		    show_or_keep(c, files->cert, files->key, files->shown, why) &&
 		    (files->ask != TLS_ASK_NOBODY || tickets_begin(c, files->secret, why)) &&

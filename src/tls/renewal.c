@@ -44,6 +44,13 @@ static bool is_below_a_root(X509 *cert)
 	return cert != NULL && X509_self_signed(cert, 0) != 1;
 }
 
+/* A root that another one has signed for a while is left out on purpose when that time is nearly
+ * over. It would end the whole chain early. */
+static bool ends_before(const X509 *ca, const X509 *below)
+{
+	return ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(below)) < 0;
+}
+
 bool tls_complete_chain(struct tls_context *next, const struct tls_context *old)
 {
 	bool added = false;
@@ -52,7 +59,7 @@ bool tls_complete_chain(struct tls_context *next, const struct tls_context *old)
 		X509 *ca = issuer_in(next, cert);
 		if (ca == NULL) {
 			ca = issuer_in(old, cert);
-			if (!is_below_a_root(ca) ||
+			if (!is_below_a_root(ca) || (depth > 0 && ends_before(ca, cert)) ||
 				X509_cmp_current_time(X509_get0_notAfter(ca)) <= 0 ||
 				SSL_CTX_add1_chain_cert(next->ssl, ca) != 1)
 				break;

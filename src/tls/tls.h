@@ -75,7 +75,7 @@ struct tls_dates {
  * While one of them has not begun, @from is the latest beginning. */
 struct tls_dates tls_own_dates(const struct tls_context *c);
 /* Before @next is used: add the intermediate CAs that its chain lacks and @old shows, unless they
- * have ended. True: there were some. */
+ * have ended, or end before the CA below them. True: there were some. */
 bool tls_complete_chain(struct tls_context *next, const struct tls_context *old);
 /* Of two servers: @next shows the intermediate CA of the old certificate, and not that of its own.
  */

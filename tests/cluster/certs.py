@@ -74,13 +74,13 @@ class Certs:
         os.replace(self(name + ".new"), self(name))
         return self(name)
 
-    def intermediate(self, case: unittest.TestCase, name: str, *words: str) -> "Certs":
+    def intermediate(self, case: unittest.TestCase, name: str, *words: str, days: int = 9) -> "Certs":
         """A CA below this one, which keeps its certificate as NAME.crt."""
         sub = Certs(case)
         pathlib.Path(self("sub.ext")).write_text("basicConstraints=critical,CA:TRUE\n")
         sub.openssl("req", "-new", "-key", "ca.key", "-subj", f"/CN={name}", "-out", self("sub.csr"))
         self.openssl("x509", "-req", "-CA", "ca.crt", "-CAkey", "ca.key", "-in", "sub.csr", "-extfile", "sub.ext",
-                     "-days", "9", "-out", f"{name}.crt")
+                     "-days", str(days), "-out", f"{name}.crt")
         sub.replace("ca.crt", self(f"{name}.crt"))
         os.unlink(sub("node.crt"))
         sub.make(*words)

@@ -79,13 +79,21 @@ class Renewals(TlsCase):
         self.assertEqual(self.complaint(), "")
 
     def test_the_upper_of_two_intermediates_stays_too(self) -> None:
-        upper = self.certs.intermediate(self, "upper")
+        upper = self.certs.intermediate(self, "upper", days=10)
         lower = upper.intermediate(self, "lower", "--node", OWN_HOST)
         self.install("node", lower, lower, upper)
         self.start()
         self.install("node", lower, lower)
         self.assertIn("take the full chain", self.reload())
         self.assertEqual(self.complaint(), "")
+
+    def test_a_ca_that_would_end_the_chain_early_may_leave_it(self) -> None:
+        crossed = self.certs.intermediate(self, "crossed", days=2)
+        lower = crossed.intermediate(self, "lower", "--node", OWN_HOST)
+        self.install("node", lower, lower, crossed)
+        self.start()
+        self.install("node", lower, lower)
+        self.assertRegex(self.reload(), r"(?s)^(?!.*full chain).*read again")
 
     def test_a_certificate_that_stays_keeps_the_chain_that_it_had_from_cacert(self) -> None:
         sub = self.certs.intermediate(self, "sub", "--node", OWN_HOST)
@@ -126,6 +134,21 @@ class Renewals(TlsCase):
         self.assertIn("is not good now", self.reload())
         self.assertIn("revoked", self.complaint())
         self.assertEqual(self.complaint(cert="kept.crt", key="kept.key"), "")
+
+    def test_a_revocation_does_not_wait_for_a_certificate_that_is_no_file(self) -> None:
+        self.certs.make("--client", "gone", "--revoke", "gone")
+        self.start_asking(tls_crl=self.certs("ca.crl"))
+        self.certs.make("--revoke", "ci")
+        os.unlink(self.certs("node.crt"))
+        os.mkdir(self.certs("node.crt"))
+        self.reload()
+        self.assertIn("revoked", self.complaint())
+
+    def test_the_log_names_a_bad_ca_beside_a_bad_certificate(self) -> None:
+        self.start_asking()
+        self.certs.replace("node.key", self.certs("ci.key"))
+        self.certs.replace("clients.crt", self.certs("ci.key"))
+        self.assertRegex(self.reload(), r"clients\.crt.*stay as they were")
 
     def test_a_list_is_no_ca_and_counts_only_as_tls_crl(self) -> None:
         self.certs.make("--client", "gone", "--revoke", "gone")
