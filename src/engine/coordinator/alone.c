@@ -1,6 +1,6 @@
 /* The only master has nobody to wait for, so its coordinator need not store an operation. Here it
  * takes that master's vote, and answers if the vote is in favour. For all else these functions
- * leave no trace, and an operation runs as ever. `sim --twice` compares both ways. */
+ * change no entry, and an operation runs as ever. `sim --twice` compares both ways. */
 #include "engine/coordinator/coordinator.h"
 
 static bool is_alone(const struct engine *e, const struct op_request *r)
@@ -50,12 +50,14 @@ bool alone_lock(struct engine *e, const struct op_request *r)
 	size_t room = (size_t)r->key.len + r->value.len + ARENA_BLOCK_MAX;
 	if (!plain || !is_alone(e, r) || !lease_is_absent(e, r->hash) || !lease_has_room(e, room))
 		return false;
-	uint64_t hlc = e->out.hlc;
+	uint64_t hlc = e->out.hlc, stale = e->stats.stale, full = e->stats.memory_full;
 	struct msg m, vote;
 	trylock(e, r, &m);
 	uint32_t ref = master_vote_on_free_key(e, r->hash, &m, &vote);
-	if (ref == 0) {
-		e->out.hlc = hlc; /* nobody has seen that ballot */
+	if (ref == 0) { /* nobody has seen that vote: the operation asks for it again */
+		e->out.hlc = hlc;
+		e->stats.stale = stale;
+		e->stats.memory_full = full;
 		return false;
 	}
 	lease_confirm(e, r->hash, ref);
