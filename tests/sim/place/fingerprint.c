@@ -98,8 +98,11 @@ static void print_machine(struct print *p, const struct world *w, const struct n
 	PRINT_FIELDS(p, n, asked, accepted_n);
 	for (unsigned k = 0; k < w->keys; k++)
 		PRINT_FIELDS(p, &n->words[k], free_n, released);
-	for (unsigned peer = 1; peer <= w->nodes; peer++)
-		print_word(p, n->up && n->heard[peer] ? 1 : n->unlinked_at[peer]);
+	/* Also beside a link that is up again: net_hear() reads it in the node's next life. */
+	for (unsigned peer = 1; peer <= w->nodes; peer++) {
+		bool lately = w->now - n->unlinked_at[peer] <= 3 * MS * n->cfg.attempt_ms;
+		print_word(p, (lately ? n->unlinked_at[peer] : 0) << 1 | (n->up && n->heard[peer]));
+	}
 	if (!run.traits.replicas)
 		return;
 	PRINT_FIELDS(p, n, moved_at, fell_at);
