@@ -144,6 +144,8 @@ static void test_resp_request_any_wrong_byte_of_a_count_is_seen(void **state)
 				taken, whole[at] == 'x' || whole[at] == (char)byte || fewer);
 		}
 	}
+	/* The byte after '9' is no digit, also when "1:" read as 20 would fit the value. */
+	assert_broken("*1\r\n$1:\r\nxxxxxxxxxxxxxxxxxxxx\r\n", "invalid bulk length");
 }
 
 static void test_resp_request_endless_numbers_are_refused(void **state)
