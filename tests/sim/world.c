@@ -137,6 +137,10 @@ static void dispatch(struct world *w, const struct item *it)
 	case ITEM_MEND:
 		mend(w, it);
 		break;
+	case ITEM_MISSED:
+		if (!put_off(w, it, it->node))
+			net_missed(w, it);
+		break;
 	case ITEM_STREAM:
 		shard_stream(w, it);
 		break;

@@ -98,11 +98,6 @@ static void print_machine(struct print *p, const struct world *w, const struct n
 	PRINT_FIELDS(p, n, asked, accepted_n);
 	for (unsigned k = 0; k < w->keys; k++)
 		PRINT_FIELDS(p, &n->words[k], free_n, released);
-	/* Also beside a link that is up again: net_hear() reads it in the node's next life. */
-	for (unsigned peer = 1; peer <= w->nodes; peer++) {
-		bool lately = w->now - n->unlinked_at[peer] <= 3 * MS * n->cfg.attempt_ms;
-		print_word(p, (lately ? n->unlinked_at[peer] : 0) << 1 | (n->up && n->heard[peer]));
-	}
 	if (!run.traits.replicas)
 		return;
 	PRINT_FIELDS(p, n, moved_at, fell_at);
@@ -115,6 +110,7 @@ static void print_process(struct print *p, const struct world *w, const struct n
 	print_engine(p, n->engine, &now);
 	print_word(p, n->timer_at);
 	PRINT(p, n->linked);
+	PRINT(p, n->heard);
 	PRINT_FIELDS(p, n, seen, voted);
 	PRINT_FIELDS(p, n, restart, writing);
 	PRINT_FIELDS(p, n, after_life, old_file);

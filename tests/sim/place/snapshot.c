@@ -92,11 +92,15 @@ static void on_write(int number, siginfo_t *info, void *context)
 	give_up("segmentation fault\n");
 }
 
+/* Fingerprints hold pointers into these pages. At the same addresses each time, a search makes the
+ * same runs. */
 static uint8_t *map_pages(size_t pages)
 {
-	void *p = mmap(NULL, pages * PAGE, PROT_READ | PROT_WRITE,
+	static uintptr_t wanted = (uintptr_t)1 << 37;
+	void *p = mmap((void *)wanted, pages * PAGE, PROT_READ | PROT_WRITE,
 		MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	CHECK(p != MAP_FAILED);
+	wanted += (pages + 1) * PAGE; /* with a gap, so that an overrun is a fault */
 	return p;
 }
 

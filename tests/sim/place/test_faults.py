@@ -28,6 +28,16 @@ class Faults(unittest.TestCase):
         done = place("remove", "--faults", "node 2 config-stored #1:crash, node 1 CONFIG-ACCEPTED #1:crash", "--trace")
         self.assertEqual((done.returncode, done.stdout.count("***")), (0, 2))
 
+    def test_a_link_that_is_made_anew_starts_a_comparison(self) -> None:
+        """As in a server. A message that is lost on a link that stays starts none."""
+        for fault, compares in ("reset", True), ("lost", False):
+            trace = place("lock-release", "--faults", f"CONFIRM 1->3 #1:{fault}", "--trace").stdout
+            self.assertEqual(bool(re.search(r"(?s)\*\*\*.*3 -> \d SYNC", trace)), compares, fault)
+
+    def test_a_search_makes_the_same_runs_each_time(self) -> None:
+        said = [place("in-line", "--depth", "2", "--part", "8/8").stdout for _ in range(3)]
+        self.assertEqual(len({re.findall(r"(\d+) runs", text)[0] for text in said}), 1)
+
     def test_a_search_after_a_fault_that_never_strikes_does_not_pass(self) -> None:
         self.assertEqual(place("remove", "--after", "node 2 lock #99:crash", "--depth", "2").returncode, 4)
 
