@@ -37,6 +37,9 @@ enum mutant {
 	MUTANT_VOTE_TWICE,       /* one master's vote counts as often as it arrives */
 	MUTANT_GRANTED_REVIVES,  /* who votes again for a lock does so after its release, too */
 	MUTANT_LOCK_MINORITY,    /* one vote is a lock */
+	MUTANT_ALONE_OF_MANY,    /* one of several masters answers without a round */
+	MUTANT_ALONE_UNVOTING,   /* the only master answers without a round before it votes */
+	MUTANT_ALONE_ANY_VALUE,  /* the only master releases without comparing the value */
 	MUTANT_LEAD_AT_ONCE,     /* an attempt that fails in its first step takes a lead */
 	MUTANT_LEAD_NEVER,       /* no ballot begins ahead, however often it is STALE */
 	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */

@@ -203,6 +203,11 @@ struct scenario {
 
 extern const struct scenario scenarios[]; /* the last one has no name */
 
+static inline unsigned scenario_masters(const struct scenario *s)
+{
+	return s->masters != 0 ? s->masters : 3;
+}
+
 /* What follows from the acts of a scenario. */
 struct traits {
 	unsigned keys;
@@ -288,7 +293,8 @@ struct run {
 	uint64_t struck_at;   /* when the last fault struck */
 	jmp_buf failed_check; /* where a failed check ends the run */
 	/* script.c */
-	unsigned next[ACTORS], tries[ACTORS];
+	unsigned next[ACTORS]; /* index in the scenario's acts */
+	unsigned tries[ACTORS];
 	bool tried[ACTORS];
 	bool put_off[CLIENTS_MAX];
 	bool refused;             /* a client was refused what it gets where nothing goes wrong */

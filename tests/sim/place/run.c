@@ -49,19 +49,25 @@ static void set_clocks(struct world *w, const struct scenario *s)
 		clock_set_rate(&w->client[i].clock, w->now, -rho);
 }
 
+/* How many masters a search adds to those of the scenario. The only master stays alone. */
+static unsigned added_masters(const struct scenario *s, unsigned masters)
+{
+	unsigned known = scenario_masters(s);
+	return known > 1 && masters > known ? masters - known : 0;
+}
+
 unsigned scenario_nodes(const struct scenario *s, unsigned masters)
 {
-	unsigned known = s->masters != 0 ? s->masters : 3;
-	return (s->nodes > known ? s->nodes : known) + (masters > known ? masters - known : 0);
+	unsigned known = scenario_masters(s);
+	return (s->nodes > known ? s->nodes : known) + added_masters(s, masters);
 }
 
 /* The scenario numbers its nodes from 1 on, masters first. Masters that it does not know of come
  * after them. */
 static void choose_masters(struct world *w, const struct scenario *s, unsigned masters)
 {
-	unsigned known = s->masters != 0 ? s->masters : 3;
-	unsigned nodes = s->nodes > known ? s->nodes : known;
-	w->n = masters > known ? masters : known;
+	unsigned known = scenario_masters(s), nodes = scenario_nodes(s, known);
+	w->n = known + added_masters(s, masters);
 	w->nodes = scenario_nodes(s, masters);
 	CHECK(w->nodes <= NODES_MAX);
 	for (unsigned i = 0; i < w->n; i++)

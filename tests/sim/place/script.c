@@ -5,16 +5,21 @@
 
 static const struct act *next_act(unsigned who)
 {
-	unsigned skip = run.next[who];
-	for (const struct act *a = run.scenario->acts; a->what != END; a++)
-		if (a->who == who && skip-- == 0)
-			return a;
-	return NULL;
+	const struct act *a = &run.scenario->acts[run.next[who]];
+	return a->what != END ? a : NULL;
+}
+
+static void find_act(unsigned who, unsigned from)
+{
+	const struct act *acts = run.scenario->acts;
+	while (acts[from].what != END && acts[from].who != who)
+		from++;
+	run.next[who] = from;
 }
 
 static void act_over(unsigned who)
 {
-	run.next[who]++;
+	find_act(who, run.next[who] + 1);
 	run.tries[who] = 0;
 	run.tried[who] = false;
 }
@@ -402,6 +407,8 @@ void script_operate(struct world *w)
 
 void script_begin(struct world *w)
 {
+	for (unsigned who = 0; who < ACTORS; who++)
+		find_act(who, 0);
 	for (unsigned i = 0; i < w->clients; i++)
 		world_push(w, w->now, ITEM_WAKE, 0, i, ++w->client[i].gen);
 	world_push(w, w->now, ITEM_FAULT, 0, 0, 0);

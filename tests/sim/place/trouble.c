@@ -50,8 +50,8 @@ static bool is_repaired(const struct world *w, enum trouble_kind now)
 unsigned trouble_begins(const struct world *w, enum trouble_kind kind)
 {
 	CHECK(run.troubles < TROUBLES_MAX);
-	if (kind != TROUBLE_JOIN)
-		run.crowded |= had_any(kind) && !is_repaired(w, kind);
+	if (kind != TROUBLE_JOIN) /* a cluster of one has no master to spare */
+		run.crowded |= w->n == 1 || (had_any(kind) && !is_repaired(w, kind));
 	if (kind == TROUBLE_FAULT)
 		memset(run.extended_at, 0, sizeof run.extended_at);
 	run.trouble[run.troubles] = (struct trouble){.begin = w->now, .end = w->now, .kind = kind};

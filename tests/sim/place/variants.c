@@ -15,8 +15,7 @@ static bool one_in(struct prng *rng, unsigned n)
 
 static uint8_t any_node(struct prng *rng, const struct scenario *s)
 {
-	unsigned masters = s->masters != 0 ? s->masters : 3;
-	return (uint8_t)(1 + prng_below(rng, s->nodes > masters ? s->nodes : masters));
+	return (uint8_t)(1 + prng_below(rng, scenario_nodes(s, 0)));
 }
 
 static bool loses_power(const struct scenario *s, unsigned node)
