@@ -18,7 +18,8 @@ RULES = os.path.join(HERE, "mutant.h")
 BUILD = os.path.join(ROOT, "build-torture")
 EVENTS = 20000
 # Found within a few seeds: they show that the judges of the random runs are awake.
-FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew")
+FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew",
+       "clean-outdated")
 FEW_RUNS = 200
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
@@ -220,8 +221,11 @@ def renew(sim: str, names: list[str], seconds: int) -> int:
 
 
 def few(sim):
-    """The short test of tools/test, whatever the seeds are by now."""
-    bad = 0
+    """The short test of tools/test, whatever the seeds are by now. It leaves no rule to the long searches."""
+    unwatched = sorted(set(rules()) - found_elsewhere() - set(FEW))
+    for name in unwatched:
+        print(f"{name}: no test breaks it. Add a placed fault or a unit test (tests/sim/README.md)")
+    bad = len(unwatched)
     for name in (*FEW, CLOCKS_LIE):
         r = simulate(sim, name, 1, FEW_RUNS, 600)
         print(f"{name:24} {r.cpu_s:6.1f} s  {r.kind or r.trouble or 'NOT FOUND'} seed {r.seed}",

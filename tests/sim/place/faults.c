@@ -155,6 +155,12 @@ static void cut(struct world *w, unsigned from, unsigned to, uint64_t ns)
 	keep_broken(w, from, to, ns);
 }
 
+void fault_drop(struct world *w, unsigned from, unsigned to, uint64_t ns)
+{
+	cut(w, from, to, ns);
+	world_push(w, w->now + ns, ITEM_MEND, from, to, 0);
+}
+
 /* The nodes hear of it after the step that may be under way. */
 void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns)
 {
@@ -200,8 +206,7 @@ static struct fate strike(struct world *w, unsigned kind, unsigned from, unsigne
 		break;
 	case DEAF:
 		f.copies = 0;
-		cut(w, from, to, attempt);
-		world_push(w, w->now + attempt, ITEM_MEND, from, to, 0);
+		fault_drop(w, from, to, attempt);
 		break;
 	case RESET:
 		f.copies = 0;

@@ -83,6 +83,7 @@ static uint64_t if_to_come(const struct world *w, uint64_t at)
 static void print_machine(struct print *p, const struct world *w, const struct node *n)
 {
 	const struct record_on_disk *file = disk_load(&n->disk);
+	PRINT_FIELDS(p, &n->slow, at, own);
 	PRINT_FIELDS(p, n, wall_skew_us, up);
 	print_word(p, if_to_come(w, n->paused_until));
 	print_word(p, n->slow_ns);

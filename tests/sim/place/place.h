@@ -98,6 +98,8 @@ void fault_stepped(struct world *w, unsigned id, const struct event *ev);
 void fault_agreed(struct world *w, unsigned id, const struct config_msg *m);
 /* No message reaches the node for so long, nor any of its messages another one if @both_ways. */
 void fault_cut_off(struct world *w, unsigned id, bool both_ways, uint64_t ns);
+/* One direction of a link loses all messages for so long. */
+void fault_drop(struct world *w, unsigned from, unsigned to, uint64_t ns);
 /* The link between two nodes breaks, and is made again later. */
 void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns);
 /* The links of the node break, and are made again later. */
@@ -128,6 +130,8 @@ enum deed {
 	WAITFOR,
 	WAITRELEASE,
 	WRITE,   /* UPDATE of a value that the client has read */
+	UNDO,    /* the same, and the new value is the one that the lock was taken with */
+	VOID,    /* RELEASE by the value that the client has just written over */
 	INHERIT, /* EXTEND by the value that the client has read, which makes it a holder */
 	BREAK,   /* RELEASE by the token that the client has read, when its holder is gone */
 	EVICT,   /* RELEASE by the value that the client has read, whatever its holder does */
@@ -142,6 +146,9 @@ enum deed {
 	UNPOWER,  /* the same, and the others are to do without it after one attempt-time */
 	UNLINK,   /* the links of the nodes in `leaves` break, and are made again after `ttl` */
 	SEVER,    /* the same for the links between the node and those; the others do without */
+	DROP,     /* what the node sends to those is lost for `ttl`, and the links stay */
+	DELAY,    /* the same, but it arrives after that time */
+	SUSPEND,  /* the node stands still for `ttl`, and so does its slow clock */
 	WALL,     /* the wall clock of the node is set forward by `ttl` seconds */
 };
 
@@ -211,7 +218,7 @@ static inline unsigned scenario_masters(const struct scenario *s)
 /* What follows from the acts of a scenario. */
 struct traits {
 	unsigned keys;
-	bool replicas, changes, waiters, stops, lingers;
+	bool replicas, changes, waiters, stops, lingers, undoes;
 };
 
 /* ---- drawn.c ---- */

@@ -86,6 +86,7 @@ static void configure(struct world *w, const struct scenario *s)
 		.old_stream_ppm = s->last_words ? 1000000 : 0,
 		.upgrade_ppm = s->upgraded ? 1000000 : 0,
 		.writers = CLIENTS_MAX,
+		.back_ppm = script_traits(s).undoes ? 1000000 : 0,
 		.drift_ppm = 1000};
 	for (unsigned k = 0; k < w->keys; k++) {
 		w->key[k].name[0] = 'k';

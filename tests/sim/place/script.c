@@ -51,12 +51,14 @@ static enum op_kind kind_of(enum deed what)
 		return OP_EXTEND;
 	case RELEASE:
 	case STRAY:
+	case VOID:
 	case BREAK:
 	case EVICT:
 		return OP_RELEASE;
 	case UPDATE:
 	case SHORTEN:
 	case WRITE:
+	case UNDO:
 		return OP_UPDATE;
 	case READ:
 		return OP_READ_QUORUM;
@@ -100,12 +102,12 @@ static void ask_as_holder(
 	call->ttl_ms = call->has_ttl ? a->ttl : 0;
 }
 
-static void write_over(struct world *w, struct client *c, struct call *call)
+static void write_over(struct world *w, struct client *c, struct call *call, bool back)
 {
 	call->own_value = false;
 	call->key = c->seen_key;
 	call->value = c->seen_value;
-	call->new_value = client_new_value(w, call->value);
+	call->new_value = back ? client_first_value(call->value) : client_new_value(w, call->value);
 	c->seen_token = 0;
 }
 
@@ -115,8 +117,11 @@ static void fill_in(struct world *w, struct client *c, struct call *call, const 
 	call->own_value = true;
 	if (call->kind == OP_LOCK) {
 		ask_for_lock(w, c, call, a);
-	} else if (a->what == WRITE) {
-		write_over(w, c, call);
+	} else if (a->what == WRITE || a->what == UNDO) {
+		write_over(w, c, call, a->what == UNDO);
+	} else if (a->what == VOID) {
+		call->own_value = false;
+		call->value = c->seen_value;
 	} else if (a->what == INHERIT) {
 		c->key = c->seen_key;
 		c->value = c->seen_value;
@@ -168,8 +173,11 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case BREAK:
 		return is_abandoned(w, c);
 	case WRITE:
+	case UNDO:
 	case EVICT:
 		return c->seen_token != 0;
+	case VOID:
+		return c->seen_value != 0 && c->seen_token == 0 && c->outcome == OUT_OK;
 	case INHERIT: /* not the value that the lock was taken with: that is its holder's */
 		return c->seen_token != 0 && c->seen_value != client_first_value(c->seen_value);
 	default:
@@ -306,6 +314,20 @@ static bool lingers(struct world *w, unsigned who, const struct act *a)
 	return false;
 }
 
+/* For node @id of the act's `leaves`. */
+static void disturb_link(struct world *w, const struct act *a, unsigned id)
+{
+	uint64_t lasts = a->ttl * MS;
+	if (a->what == UNLINK)
+		fault_unlink(w, id, lasts);
+	else if (a->what == SEVER)
+		fault_break_link(w, a->node, id, lasts);
+	else if (a->what == DROP)
+		fault_drop(w, a->node, id, lasts);
+	else
+		w->clogged_until[a->node][id] = w->now + lasts;
+}
+
 static void operate(struct world *w, unsigned who)
 {
 	const struct act *a = next_act(who);
@@ -333,6 +355,10 @@ static void operate(struct world *w, unsigned who)
 	case WALL:
 		w->node[a->node].wall_skew_us += INT64_C(1000000) * a->ttl;
 		break;
+	case SUSPEND:
+		if (w->node[a->node].up && w->node[a->node].paused_until <= w->now)
+			node_suspend(w, a->node, w->now + lasts);
+		break;
 	case RESTART:
 		node_crash_for(w, a->node, lasts + 100000);
 		break;
@@ -347,14 +373,12 @@ static void operate(struct world *w, unsigned who)
 			node_stop(w, a->node);
 		break;
 	case UNLINK:
-		for (unsigned id = 1; id <= w->nodes; id++)
-			if (a->leaves >> id & 1)
-				fault_unlink(w, id, lasts);
-		break;
 	case SEVER:
+	case DROP:
+	case DELAY:
 		for (unsigned id = 1; id <= w->nodes; id++)
 			if (a->leaves >> id & 1)
-				fault_break_link(w, a->node, id, lasts);
+				disturb_link(w, a, id);
 		break;
 	default: /* ISOLATE, UNPOWER */
 		fault_cut_off(w, a->node, true, lasts);
@@ -423,6 +447,7 @@ struct traits script_traits(const struct scenario *s)
 		t.changes |= a->what == SETNODES && (a->joins | a->leaves) != 0;
 		t.stops |= a->what == SHUTDOWN || a->what == LINGER;
 		t.lingers |= a->what == LINGER;
+		t.undoes |= a->what == UNDO;
 		t.waiters |= a->what == LOCK_WAIT;
 	}
 	return t;
