@@ -6,6 +6,7 @@ import sys
 import tempfile
 import unittest
 
+import pairs
 import sittings
 
 PASSES = "print('7 runs')"
@@ -61,6 +62,15 @@ class Sittings(unittest.TestCase):
             digests.append(sittings.digest(["*.[ch]"], self.folder))
         self.assertEqual(len(set(digests)), 3)
         self.assertEqual(digests[2], digests[3])
+
+    def test_a_change_of_one_script_leaves_the_parts_of_the_others(self) -> None:
+        text = pairs.SCRIPTS.read_text(encoding="utf-8")
+        before = pairs.script_digests(text)
+
+        def changed(old: str, new: str) -> set[str]:
+            return {name for name, _ in before.items() ^ pairs.script_digests(text.replace(old, new, 1)).items()}
+        self.assertEqual(changed("{40, B, RELEASE, 2}", "{41, B, RELEASE, 2}"), {"lock-release"})
+        self.assertEqual(changed("enum { A, B", "enum { B, A"), set(before))
 
 
 if __name__ == "__main__":
