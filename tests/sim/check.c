@@ -16,13 +16,6 @@ static bool live(const struct world *w, unsigned id, const struct lease *l)
 	       (clock_read(&w->node[id].slow, w->now) < l->end_ns || (l->flags & LEASE_IN_REPAIR));
 }
 
-/* On this node nobody else can be granted it now. */
-static bool refuses(const struct world *w, unsigned id, unsigned k, const struct lease *l)
-{
-	return !node_votes(w, id, w->key[k].hash) ||
-	       (l != NULL && (l->flags & (LEASE_IN_DOUBT | LEASE_IN_REPAIR)));
-}
-
 /* Its word counts for others. */
 static bool is_in_sync(const struct world *w, unsigned id, unsigned k)
 {
@@ -203,8 +196,10 @@ void check_key(struct world *w, unsigned k)
 		if (!n->up || !is_master(w, id))
 			continue;
 		const struct lease *l = lease_of(w, id, k);
-		refused[id] = refuses(w, id, k, live(w, id, l) ? l : NULL);
-		if (!live(w, id, l) || !lease_is_live(l) || !node_votes(w, id, w->key[k].hash))
+		bool votes = node_votes(w, id, w->key[k].hash), lasts = live(w, id, l);
+		/* Nobody else can be granted the key there now. */
+		refused[id] = !votes || (lasts && (l->flags & (LEASE_IN_DOUBT | LEASE_IN_REPAIR)));
+		if (!lasts || !lease_is_live(l) || !votes)
 			continue;
 		held[id] = lease_uid(l);
 		if (w->shard_level)
