@@ -10,7 +10,7 @@
 
 enum { PAUSE_MS = 200, FRESH_MS = 1000, PROGRESS_MS = 5000 };
 
-static enum status look(struct watched *all, int64_t patience_ms, char *ret_text, size_t text_bytes)
+static enum status look(struct watched *all, int64_t patience_ms, struct readiness *ret)
 {
 	struct pollfd news = {.fd = all->news_fd, .events = POLLIN};
 	struct instant since = instant_now();
@@ -19,7 +19,7 @@ static enum status look(struct watched *all, int64_t patience_ms, char *ret_text
 	while (!watch_done(all) && elapsed_ns(since) / NS_PER_MS < patience_ms)
 		(void)poll(&news, 1, PAUSE_MS);
 	watch_lock(all);
-	enum status status = readiness_of(all, ret_text, text_bytes);
+	enum status status = readiness_of(all, ret);
 	watch_unlock(all);
 	return status;
 }
@@ -47,7 +47,7 @@ int nodes_check_program(const struct options *o, int n, char **words)
 	static struct watched nodes;
 	struct instant since = instant_now();
 	int64_t wait_ms = 0, progress_ms = PROGRESS_MS;
-	char text[768];
+	struct readiness found;
 
 	if (n != 0 &&
 		(n != 2 || strcmp(words[0], "--wait") != 0 || !duration_parse(words[1], &wait_ms)))
@@ -60,18 +60,18 @@ int nodes_check_program(const struct options *o, int n, char **words)
 		return report_failure(
 			o, STATUS_UNSURE, "error", bytes_str("out of files or threads"));
 	for (;;) {
-		status = look(&nodes, o->timeout_ms, text, sizeof text);
+		status = look(&nodes, o->timeout_ms, &found);
 		/* A short look confirms it. The answers may have grown old beside a node that
 		 * hangs, and a link may have come back between STATS and NODES. */
 		if (status == STATUS_DONE)
-			status = look(&nodes, FRESH_MS, text, sizeof text);
+			status = look(&nodes, FRESH_MS, &found);
 		int64_t waited_ms = elapsed_ns(since) / NS_PER_MS;
 
-		if (status == STATUS_DONE || status == STATUS_REFUSED || waited_ms >= wait_ms)
-			return report(o, status, text);
+		if (status == STATUS_DONE || found.lasts || waited_ms >= wait_ms)
+			return report(o, status, found.text);
 		if (waited_ms >= progress_ms && !o->json) {
 			progress_ms = waited_ms + PROGRESS_MS;
-			(void)report(o, status, text);
+			(void)report(o, status, found.text);
 		}
 		(void)poll(NULL, 0, PAUSE_MS);
 	}

@@ -8,8 +8,7 @@
 struct verdict {
 	const struct watched *all;
 	const struct told *latest; /* of the node with the highest epoch */
-	char *text;
-	size_t text_bytes;
+	struct readiness *ret;
 };
 
 __attribute__((format(printf, 2, 3))) static bool obstacle(
@@ -18,9 +17,19 @@ __attribute__((format(printf, 2, 3))) static bool obstacle(
 	va_list args;
 
 	va_start(args, format);
-	(void)vsnprintf(v->text, v->text_bytes, format, args);
+	(void)vsnprintf(v->ret->text, sizeof v->ret->text, format, args);
 	va_end(args);
 	return false;
+}
+
+/* A node that is away may come back with other users. */
+static bool all_deny(const struct watched *all)
+{
+	for (unsigned i = 0; i < all->n; i++) {
+		if (!all->v[i].denies)
+			return false;
+	}
+	return true;
 }
 
 static bool find_latest(struct verdict *v)
@@ -32,7 +41,8 @@ static bool find_latest(struct verdict *v)
 			v->latest = &w->told;
 		if (w->told.view.epoch < 0)
 			return obstacle(v, "%s refuses NODES to this user", w->address);
-		if (strcmp(w->told.cluster, v->latest->cluster) != 0)
+		v->ret->lasts = strcmp(w->told.cluster, v->latest->cluster) != 0;
+		if (v->ret->lasts)
 			return obstacle(v, "--node names two clusters, %s and %s",
 				v->latest->cluster, w->told.cluster);
 		if (w->told.view.steps > 0)
@@ -40,10 +50,11 @@ static bool find_latest(struct verdict *v)
 		if (w->told.view.epoch > v->latest->view.epoch)
 			v->latest = &w->told;
 	}
-	if (!v->latest)
-		(void)obstacle(
-			v, "no node answers; %s: %s", v->all->v[0].address, v->all->v[0].why);
-	return v->latest != NULL;
+	if (v->latest)
+		return true;
+	v->ret->lasts = all_deny(v->all);
+	(void)obstacle(v, "no node answers; %s: %s", v->all->v[0].address, v->all->v[0].why);
+	return false;
 }
 
 static const struct told *report_of(const struct watched *all, uint8_t id)
@@ -139,21 +150,23 @@ static bool reports_its_locks(const struct verdict *v, const struct told *master
 	return master->comparing >= 0;
 }
 
-enum status readiness_of(const struct watched *all, char *ret_text, size_t text_bytes)
+enum status readiness_of(const struct watched *all, struct readiness *ret)
 {
-	struct verdict v = {.all = all, .text = ret_text, .text_bytes = text_bytes};
+	struct verdict v = {.all = all, .ret = ret};
 
+	ret->lasts = false;
 	if (!find_latest(&v))
 		return v.latest ? STATUS_UNSURE : STATUS_UNREACHABLE;
 	unsigned masters = v.latest->view.n_masters;
 	if (masters <= v.latest->view.quorum) {
+		ret->lasts = true;
 		(void)obstacle(&v, "the quorum needs every master: it takes three to spare one");
 		return STATUS_REFUSED;
 	}
 	if (!each_master(&v, votes) || !each_master(&v, hears_the_others) ||
 		!each_master(&v, has_the_locks))
 		return STATUS_UNSURE;
-	(void)snprintf(ret_text, text_bytes,
+	(void)snprintf(ret->text, sizeof ret->text,
 		"one master may stop: all %u vote and hear each other%s", masters,
 		each_master(&v, reports_its_locks)
 			? ", and none reports missing locks"

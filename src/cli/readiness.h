@@ -3,6 +3,10 @@
 
 #include "watch.h"
 
-/* By what the nodes have reported in this round; under watch_lock(). STATUS_DONE: it may.
- * @ret_text says why, or names the first obstacle. */
-enum status readiness_of(const struct watched *all, char *ret_text, size_t text_bytes);
+struct readiness {
+	char text[768]; /* why it may, or the first obstacle */
+	bool lasts;     /* no wait removes that obstacle */
+};
+
+/* By what the nodes have reported in this round; under watch_lock(). STATUS_DONE: it may. */
+enum status readiness_of(const struct watched *all, struct readiness *ret);

@@ -103,6 +103,13 @@ static bool look(struct watch *w)
 	return true;
 }
 
+static bool is_error(const struct resp_value *v, const char *word)
+{
+	size_t n = strlen(word);
+
+	return v && v->type == RESP_ERR && v->str.len > n && memcmp(v->str.p, word, n) == 0;
+}
+
 /* It begins with the address. */
 static void take_why(struct watch *w)
 {
@@ -111,8 +118,8 @@ static void take_why(struct watch *w)
 	size_t n = strlen(w->address);
 	char said[sizeof w->why];
 
-	/* The user has no right to it. */
-	if (v && v->type == RESP_ERR && v->str.len > 7 && memcmp(v->str.p, "NOPERM ", 7) == 0) {
+	w->denies = v ? is_error(v, "NOPERM ") : w->reply.answer->outcome == LOCKER_REFUSED;
+	if (v && w->denies) {
 		snprintf(said, sizeof said, "%.*s", (int)v->str.len, (const char *)v->str.p);
 		why = said;
 	}
@@ -139,7 +146,7 @@ static void tell(struct watch *w, unsigned round, bool ok)
 	}
 	w->ok = ok;
 	w->answered = round;
-	w->hangs &= !ok;
+	w->hangs &= !ok && !w->denies;
 	pthread_mutex_unlock(&w->all->mutex);
 	(void)!write(w->all->news_fd, &one, sizeof one);
 }
@@ -248,6 +255,7 @@ void watch_lock(struct watched *all)
 		if (w->answered == all->round)
 			continue;
 		w->hangs = true;
+		w->denies = false;
 		snprintf(w->why, sizeof w->why, "no answer yet");
 	}
 }

@@ -50,6 +50,7 @@ struct watch {
 	/* Under the lock. */
 	unsigned answered; /* the last round that it is through with */
 	bool ok;           /* @told is of that round; else @why tells */
+	bool denies;       /* not @ok: the node has refused this user */
 	bool hangs;        /* a round was closed without it, and it has not answered since */
 	char why[256];
 	struct told told;

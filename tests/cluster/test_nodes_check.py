@@ -5,13 +5,16 @@ The danger: a master is `active` and lacks locks. The operator stops another one
 """
 import contextlib
 import json
+import os
 import select
 import socket
 import subprocess
 import time
+from unittest import mock
 
 from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, background, eventually, free_address, main
 from networks import ProxiedCluster, split
+from test_users import KIT, Guarded
 
 DONE, REFUSED, USAGE, NOT_NOW, UNREACHABLE = range(5)
 KEYS = [f"k{i}" for i in range(50)]
@@ -36,12 +39,27 @@ def relay(listener: socket.socket, node: socket.socket, old: bytes, new: bytes, 
             (client if ready[0] is node else node).sendall(data.replace(old, new) if true_replies < 0 else data)
 
 
-class NodesCheck(TestCase):
+def refuse_slowly(listener: socket.socket) -> None:
+    listener.settimeout(5)
+    with listener.accept()[0] as client:  # together longer than --timeout, so that a look goes on without it
+        time.sleep(0.4)
+        client.sendall(b"%1\r\n+server\r\n+locker\r\n")
+        time.sleep(1)
+    while True:
+        with listener.accept()[0] as client, contextlib.suppress(ConnectionError):
+            client.recv(1 << 16)
+            time.sleep(0.1)
+            client.sendall(b"-WRONGPASS invalid username-password pair\r\n")
+
+
+class Checking(TestCase):
     def says(self, expected: int, part: str, nodes: str, *words: str) -> None:
         status, text = check(nodes, *words)
         self.assertIn(part, text)
         self.assertEqual(status, expected)
 
+
+class NodesCheck(Checking):
     def agrees(self, cluster: Cluster) -> None:
         self.says(DONE, "none reports missing locks", cluster.addresses(), "--wait", "1m")
 
@@ -121,12 +139,48 @@ class NodesCheck(TestCase):
             cluster[3].mend_disk()
             self.objects(cluster, "master 3 may lack locks")
 
+    def test_it_objects_while_the_members_change(self) -> None:
+        """The step waits for a master that hangs. The change is named before that master is."""
+        with Cluster(3, **PATIENT) as cluster, cluster[1].client() as operator:
+            cluster.add_node()
+            cluster[3].pause()
+            operator.send("SETNODES", "MASTERS", 1, 2, 3, 4)
+            status, _ = eventually(
+                lambda: "the members are changing" in (said := check(cluster[1].address))[1] and said, "it objects")
+            self.assertEqual(status, NOT_NOW)
+
+    def test_it_does_not_wait_for_two_clusters_to_become_one(self) -> None:
+        with Cluster(1) as one, Cluster(1, cluster="other") as other:
+            self.says(NOT_NOW, "names two clusters", f"{one.addresses()},{other.addresses()}", "--wait", "1h")
+
     def test_no_master_to_spare_no_node_and_wrong_words(self) -> None:
         with Cluster(2) as cluster:
             self.says(REFUSED, "it takes three", cluster.addresses(), "--wait=1h")
             self.assertEqual(json.loads(check(cluster.addresses(), "--json")[1])["outcome"], "refused")
         self.says(UNREACHABLE, "no node answers", free_address())
         self.says(USAGE, "--wait TIME", free_address(), "--wait", "soon")
+
+
+class Logins(Checking, Guarded):
+    def test_it_does_not_wait_for_a_right_that_the_user_lacks(self) -> None:
+        nodes = self.cluster(1).addresses()
+        for login, part in ("ops:wrong", "WRONGPASS"), ("", "NOAUTH"), (f"kit:{KIT}", "NOPERM"):
+            with self.subTest(part), mock.patch.dict(os.environ, LOCKER_AUTH=login):
+                self.says(UNREACHABLE, part, nodes, "--wait", "1h")
+
+    def test_a_node_that_has_hung_is_heard_when_it_refuses(self) -> None:
+        """It lets the first question wait, and is never as quick as a look that does not wait for it."""
+        address = free_address()
+        with socket.create_server(split(address)) as listener:
+            background(refuse_slowly, listener)
+            self.says(UNREACHABLE, "WRONGPASS", address, "--timeout", "500ms", "--wait", "1h")
+
+    def test_it_waits_while_only_some_nodes_refuse_the_user(self) -> None:
+        """Those that are away may come back with another file of users."""
+        nodes = f"{self.cluster(1).addresses()},{free_address()}"
+        began = time.monotonic()
+        self.says(UNREACHABLE, "no node answers", nodes, "--wait", "1s")
+        self.assertGreater(time.monotonic() - began, 1)
 
 
 if __name__ == "__main__":
