@@ -536,8 +536,9 @@ static bool take_hello(struct conn *conn, const struct resp_value *v)
 	if (v->type == RESP_ERR) {
 		/* One that takes no more clients is alive for those that it has. */
 		bool refused = conn->lane == LANE_PULSE || credentials_refused(v->str);
+		struct bytes why = credentials_advice(v->str);
 		conn_fail(conn, refused ? LOCKER_REFUSED : LOCKER_CONNECT, "refused: %.*s",
-			(int)v->str.len, (const char *)v->str.p);
+			(int)why.len, (const char *)why.p);
 		return false;
 	}
 	if (!server || !bytes_eq(server->str, bytes_str("locker"))) {

@@ -369,6 +369,8 @@ void linger_begin(struct locker_client *c);
 const char *credentials_greet(const struct credentials *k, const char *name, struct buf *out);
 /* Does this error say that another user or password is needed? */
 bool credentials_refused(struct bytes error);
+/* @error for a person: a node's answer to a HELLO without a login is about the protocol. */
+struct bytes credentials_advice(struct bytes error);
 enum locker_outcome credentials_new(const struct locker_security *s, struct credentials **ret);
 void credentials_free(struct credentials *k);
 

@@ -152,13 +152,20 @@ const char *credentials_greet(const struct credentials *k, const char *name, str
 	return why;
 }
 
+static bool begins_with(struct bytes error, const char *words)
+{
+	return error.len >= strlen(words) && memcmp(error.p, words, strlen(words)) == 0;
+}
+
 bool credentials_refused(struct bytes error)
 {
-	static const char *const words[] = {"WRONGPASS ", "NOAUTH "};
+	return begins_with(error, "WRONGPASS ") || begins_with(error, "NOAUTH ");
+}
 
-	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-		if (error.len >= strlen(words[i]) &&
-			memcmp(error.p, words[i], strlen(words[i])) == 0)
-			return true;
-	return false;
+struct bytes credentials_advice(struct bytes error)
+{
+	if (!begins_with(error, "NOAUTH HELLO "))
+		return error;
+	return bytes_str(
+		"NOAUTH this node serves only clients that log in: give a user and a password");
 }

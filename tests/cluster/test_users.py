@@ -165,7 +165,7 @@ class Program(Guarded):
             node, "--user", "kit", "--passfile", secret, *lock).returncode, 0)
         nobody = self.locker(node, *lock)
         self.assertEqual((nobody.returncode, nobody.stdout), (4, ""))
-        self.assertIn("NOAUTH", nobody.stderr)
+        self.assertRegex(nobody.stderr, "NOAUTH .*give a user and a password\n")
         wrong = self.locker(node, *lock, LOCKER_AUTH="kit:wrong")
         self.assertEqual(wrong.returncode, 4)
         self.assertIn("WRONGPASS", wrong.stderr)
