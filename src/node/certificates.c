@@ -72,6 +72,7 @@ static void load_beside_the_old_certificate(struct certificates *c, const char *
 	files.shown = c->context;
 	struct tls_context *next = tls_server_new(&files, why);
 	c->lists_wait = next == NULL;
+	c->files.stays = next != NULL ? "only the certificate that was read before" : NULL;
 	if (next == NULL) {
 		if (!tried_before && strcmp(why, why_not) != 0)
 			log_warn("%s; the CAs and lists for clients stay as they were", why);

@@ -65,7 +65,8 @@ static void refused(struct tls_files *f, const struct clocks *now, bool asked, c
 		return;
 	f->wrong_said = true;
 	(void)atomic_fetch_add_explicit(&f->errors, 1, memory_order_relaxed);
-	log_error("%s; what was read before stays in force", why);
+	log_error(
+		"%s; %s stays in force", why, f->stays != NULL ? f->stays : "what was read before");
 }
 
 void tls_files_serve(struct tls_files *f, const struct clocks *now, bool asked)

@@ -18,10 +18,11 @@ enum { TLS_FILES_MAX = 6 };
 struct tls_files {
 	/* The owner's. */
 	const char *paths[TLS_FILES_MAX]; /* NULL or "": none */
-	/* Build what the files say, and use it from now on. False: nothing has changed, and @why
-	 * (TLS_WHY_BYTES) is a whole sentence. */
+	/* Build what the files say, and use it from now on. False: @why (TLS_WHY_BYTES) is a
+	 * whole sentence, and nothing has changed unless it sets @stays. */
 	bool (*load)(void *arg, const struct clocks *now, char *why);
 	void *arg;
+	const char *stays; /* names what load() has left as it was; NULL: everything */
 	/* Any thread may read it. */
 	_Atomic uint64_t errors;
 	/* tls_files.c */

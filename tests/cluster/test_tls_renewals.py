@@ -131,7 +131,7 @@ class Renewals(TlsCase):
         self.start_asking(tls_crl=self.certs("ca.crl"))
         self.certs.make_dated("node", *FAR_AHEAD)
         self.certs.make("--revoke", "ci")
-        self.assertIn("is not good now", self.reload())
+        self.assertRegex(self.reload(), "is not good now.*; only the certificate that was read before stays in force")
         self.assertIn("revoked", self.complaint())
         self.assertEqual(self.complaint(cert="kept.crt", key="kept.key"), "")
 
