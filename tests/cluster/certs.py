@@ -1,8 +1,12 @@
 """Certificates for tests: good ones from tools/certs, and those that have to be refused."""
+import atexit
+import functools
 import os
 import pathlib
+import shutil
 import subprocess
 import tempfile
+import types
 import unittest
 
 TOOL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/certs")
@@ -28,11 +32,15 @@ commonName=supplied
 class Certs:
     """A folder with a CA and what it has signed. It goes when @case is over."""
 
-    def __init__(self, case, *words):
+    def __init__(self, case, *words, shared: bool = False):
+        """@shared: a copy of what other tests of this program have got for the same @words."""
         folder = tempfile.TemporaryDirectory()
         case.addCleanup(folder.cleanup)
         self.folder = folder.name
-        self.make(*words)
+        if shared:
+            shutil.copytree(made_once(*words).folder, self.folder, dirs_exist_ok=True)
+        else:
+            self.make(*words)
 
     def __call__(self, name):
         return os.path.join(self.folder, name)
@@ -85,3 +93,8 @@ class Certs:
         os.unlink(sub("node.crt"))
         sub.make(*words)
         return sub
+
+
+@functools.cache
+def made_once(*words: str) -> Certs:
+    return Certs(types.SimpleNamespace(addCleanup=atexit.register), *words)

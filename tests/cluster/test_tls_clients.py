@@ -81,7 +81,7 @@ class TlsCase(TestCase):
 
     def setUp(self):
         super().setUp()
-        self.certs = Certs(self, "--node", OWN_HOST, *self.certs_words)
+        self.certs = Certs(self, "--node", OWN_HOST, *self.certs_words, shared=True)
 
     def cluster(self, n=1, **options):
         cluster = TlsCluster(self.certs, n, **options)
