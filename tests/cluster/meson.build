@@ -37,6 +37,7 @@ foreach t : [
     ['users', 360, true],
     ['tls_nodes', 360, true, ['WhoGetsIn', 'Start'], not openssl.found()],
     ['tls_renewals', 360, true, [], not openssl.found()],
+    ['replicas', 600, true, ['Reads', 'Log']],
     ['saved_leases', 360, true],
     ['nodes_check', 360, true],
     ['top', 360, true],
@@ -61,11 +62,12 @@ foreach t : [
     ['embedded', 360, true],
     ['upgrade', 600, false],
     ['tls_nodes', 600, false, ['UnderLoad'], not openssl.found()],
+    ['tls_clients', 360, false, ['Floods'], not openssl.found()],
     ['contention', 360, false],
     ['elections', 360, false],
     ['nemesis', 600, false],
     ['netns', 600, false, ['Namespaces']],
-    ['replicas', 600, false],
+    ['replicas', 600, false, ['Costs']],
     ['membership', 600, false, ['UnderLoad']],
 ]
     if t.get(4, false)

@@ -393,7 +393,7 @@ class ClientCertificates(TlsCase):
         cluster.close()
 
 
-class Crowds(TlsCase):
+class Strangers(TlsCase):
     """Strangers who begin a handshake and do not go on."""
 
     def half_open(self, node, source, said=b"\x16\x03\x01\x02\x00\x01\x00"):
@@ -412,6 +412,8 @@ class Crowds(TlsCase):
         except OSError:
             return True
 
+
+class Crowds(Strangers):
     def test_the_silent_give_way(self):
         """There are places for so many, and who says nothing there keeps out nobody."""
         cluster = self.cluster()
@@ -471,6 +473,19 @@ class Crowds(TlsCase):
         self.assertGreater(time.monotonic() - began, 4.5)
         cluster.close()
 
+    def test_who_has_given_up_has_no_place(self):
+        cluster = self.cluster()
+        for said in (b"\x16", b"\x16\x03\x01\x02\x00\x01\x00"):
+            half = self.half_open(cluster[1], "127.0.0.9", said)
+            half.shutdown(socket.SHUT_WR)
+            half.settimeout(3)
+            self.assertEqual(half.recv(1), b"")
+        cluster.close()
+
+
+class Floods(Strangers):
+    """They come as fast as they can. On a busy machine a node gives them less time, and the flood lasts longer."""
+
     def test_each_port_has_its_turn(self):
         """More come to the one than can be served, and the other goes on."""
         cluster = self.cluster(start=False)
@@ -499,15 +514,6 @@ class Crowds(TlsCase):
             over.set()
             for thread in threads:
                 thread.join()
-        cluster.close()
-
-    def test_who_has_given_up_has_no_place(self):
-        cluster = self.cluster()
-        for said in (b"\x16", b"\x16\x03\x01\x02\x00\x01\x00"):
-            half = self.half_open(cluster[1], "127.0.0.9", said)
-            half.shutdown(socket.SHUT_WR)
-            half.settimeout(3)
-            self.assertEqual(half.recv(1), b"")
         cluster.close()
 
     def test_others_work_meanwhile(self):

@@ -233,6 +233,8 @@ endif
 by_tls = openssl.found() ? ['locker_ask', 'locker_borrow', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_observer', 'locker_update'] : []
 # A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
 computing = ['arena', 'engine_peek', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
+# They compute for long, and read no clock: tools/test runs them while real nodes sleep.
+long = ['engine_handover', 'members_random', 'random_cluster', 'recovery_many_keys']
 # Runs and first seed. All 400 in one test come near its time limit on a slow machine.
 seed_ranges = {'': ['200', '1'], '_more': ['200', '201']}
 unit_programs = {} # for tests/sim/unit
@@ -242,7 +244,7 @@ foreach t : unit_tests
         override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
     unit_programs += {t[0]: {'program': program, 'dependencies': [cmocka] + t[2]}}
     foreach suffix, args : t[0] == 'random_cluster' ? seed_ranges : {'': []}
-        test(t[0] + suffix, program, args: args, suite: 'unit', timeout: 120, priority: t[0] in computing ? 1 : 0)
+        test(t[0] + suffix, program, args: args, suite: t[0] in long ? ['unit', 'long'] : 'unit', timeout: 120, priority: t[0] in computing ? 1 : 0)
     endforeach
     if t[0] in by_tls
         test(t[0] + '_by_tls', program, suite: 'unit', timeout: 120, depends: certs,
