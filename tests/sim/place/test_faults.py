@@ -29,10 +29,10 @@ class Faults(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout.count("***")), (0, 2))
 
     def test_a_link_that_is_made_anew_starts_a_comparison(self) -> None:
-        """As in a server. A message that is lost on a link that stays starts none."""
-        for fault, compares in ("reset", True), ("lost", False):
-            trace = place("lock-release", "--faults", f"CONFIRM 1->3 #1:{fault}", "--trace").stdout
-            self.assertEqual(bool(re.search(r"(?s)\*\*\*.*3 -> \d SYNC", trace)), compares, fault)
+        """As in a server. A message that is lost on a link that stays starts none, nor does the first release."""
+        for older, fault, compares in ("", "reset", True), ("", "lost", False), ("@3", "reset", False):
+            trace = place(f"lock-release{older}", "--faults", f"CONFIRM 1->3 #1:{fault}", "--trace").stdout
+            self.assertEqual(bool(re.search(r"(?s)\*\*\*.*3 -> \d SYNC", trace)), compares, older + fault)
 
     def test_a_search_makes_the_same_runs_each_time(self) -> None:
         said = [place("in-line", "--depth", "2", "--part", "8/8").stdout for _ in range(3)]
