@@ -41,7 +41,7 @@ class SavedLeases(TestCase):
     def assert_goes_on(self, node, tokens):
         """Its holder has them still, nobody else gets them, and all other keys are free."""
         with node.client() as client:
-            free = as_map(client.cmd("LOCK", "free", "other", 1000))
+            free = as_map(client.cmd("LOCK", "free", "other", HELD_MS))
             self.assertGreater(free[b"token"], max(tokens.values()))
             for key, token in tokens.items():
                 held = as_map(client.cmd("HOLDER", key))
