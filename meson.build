@@ -30,6 +30,12 @@ if get_option('fuzz')
     add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
+# For programs that tests run often or for long: calls into gcc's shared sanitizers take a tenth of their time.
+static_sanitizers = []
+if cc.get_id() == 'gcc' and get_option('b_sanitize') == 'address,undefined'
+    static_sanitizers = ['-static-libasan', '-static-libubsan']
+endif
+
 # As a subproject this is the client library for the program around it, and nothing else.
 standalone = not meson.is_subproject()
 

@@ -1,6 +1,6 @@
 # Built here, where scripts and people look for it.
 locker = executable('locker', cli_sources,
-    dependencies: [liblocker_inside_dep, acl_dep, threads], include_directories: inc,
+    dependencies: [liblocker_inside_dep, acl_dep, threads], include_directories: inc, link_args: static_sanitizers,
     c_args: '-DLOCKER_VERSION="' + meson.project_version() + '"', install: true)
 
 python = find_program('python3')

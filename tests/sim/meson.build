@@ -25,7 +25,7 @@ first_lib = static_library('first', first_sources, c_args: first_args, override_
 # The same for both programs.
 sim_objects = static_library('simulator', sim_files, sim_commit, c_args: broken_args,
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc).extract_all_objects(recursive: false)
-sim = executable('sim', node_sources, objects: sim_objects, link_with: first_lib,
+sim = executable('sim', node_sources, objects: sim_objects, link_with: first_lib, link_args: static_sanitizers,
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc)
 # The engine and what decides when a node votes, with switches that break one rule each: mutants.patch.
 broken_names = node_files
@@ -41,7 +41,7 @@ broken_sources = custom_target('broken_rules', output: broken_outputs,
     depend_files: [files('mutants.patch'), engine_sources, node_sources])
 # What is broken here is not taken out of the libraries.
 sim_mutants = executable('sim_mutants', broken_sources, objects: sim_objects, link_with: first_lib, c_args: broken_args,
-    dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc)
+    dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc, link_args: static_sanitizers)
 test('sim_engine', sim, args: ['--level', 'engine', '--seed', '1', '--runs', '50', '--events', '30000'],
     suite: 'sim', timeout: 300)
 test('sim_shard', sim, args: ['--level', 'shard', '--seed', '1', '--runs', '20', '--events', '20000'],
@@ -113,6 +113,6 @@ test('place_faults', find_program('python3'), args: ['-B', files('place/test_fau
 # The records of the searches that take hours.
 test('sittings', find_program('python3'), args: ['-B', files('long/test_sittings.py')], suite: 'sim')
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.
-spread = executable('spread', 'spread/main.c', 'spread/costs.c', 'spread/places.c',
+spread = executable('spread', 'spread/main.c', 'spread/costs.c', 'spread/places.c', link_args: static_sanitizers,
     dependencies: [fixture, engine_dep, wire_dep, base_dep], include_directories: [inc, include_directories('..')])
 test('spread', spread, suite: 'sim', timeout: 300)

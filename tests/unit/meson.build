@@ -241,6 +241,7 @@ unit_programs = {} # for tests/sim/unit
 foreach t : unit_tests
     is_script = t[1].length() == 1 and t[0] not in computing
     program = executable('test_' + t[0], t[1], dependencies: [cmocka] + t[2], include_directories: inc,
+        link_args: t[0] in computing + long ? static_sanitizers : [],
         override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
     unit_programs += {t[0]: {'program': program, 'dependencies': [cmocka] + t[2]}}
     foreach suffix, args : t[0] == 'random_cluster' ? seed_ranges : {'': []}

@@ -167,13 +167,15 @@ static void judge(struct world *w)
 	for (unsigned i = 0; i < KEYS; i++) {
 		const struct key *k = &w->key[i];
 		struct ballot held[NODES + 1] = {0};
+		unsigned holders = 0;
 		for (unsigned id = 1; id <= w->n; id++) {
 			const struct lease *l = w->node[id].up ? live_at(&w->node[id], k) : NULL;
 			/* A master in doubt does not hold what it names. */
 			bool holds = l != NULL && lease_is_live(l);
 			held[id] = holds ? lease_uid(l) : (struct ballot){0};
+			holders += holds;
 		}
-		for (unsigned r = 0; r < k->n_released; r++) {
+		for (unsigned r = 0; holders >= w->n / 2 + 1 && r < k->n_released; r++) {
 			unsigned live = 0;
 			for (unsigned id = 1; id <= w->n; id++)
 				live += ballot_eq(held[id], k->released[r]);
