@@ -2,6 +2,7 @@
 # Re-check the models behind src/engine/protocol.md with spin; one core, one scope at a time.
 # usage: run_all.sh            everything but the large scopes; writes results.txt and traces/
 #        run_all.sh --quick    the smallest scope of each model and some mutations: a minute or two
+#        run_all.sh --changed  the same, unless it has passed with these very files and this spin (quick.txt)
 #        run_all.sh --large    the large scopes, hours, 14 GB; writes results_large.txt
 #        run_all.sh LABEL...   only these scopes
 # Exit status: 0 when every line is as expected, 1 when one is not, 3 when spin or gcc is missing.
@@ -226,7 +227,7 @@ want() { # set label
 
 mode=full only=
 case ${1-} in
---quick) mode=quick ;;
+--quick | --changed) mode=quick ;;
 --large) mode=large ;;
 -h | --help) sed -n '2,8s/^# //p' "$0"; exit 0 ;;
 -*) sed -n '2,8s/^# //p' "$0" >&2; exit 2 ;;
@@ -237,6 +238,12 @@ for tool in spin gcc; do
 	echo "run_all.sh: $tool is missing, so nothing was checked: tools/install_deps model installs it" >&2
 	exit 3
 done
+# A search goes the same way each time, and reads nothing outside this folder.
+inputs="run_all.sh --quick has passed with $({ spin -V; sha256sum run.sh run_all.sh ./*.pml membership.py; } | sha256sum | cut -c1-16)"
+if [ "${1-}" = --changed ] && [ "$inputs" = "$(cat quick.txt 2>/dev/null)" ]; then
+	echo "The models are those of quick.txt. Only one safe scope and one unsafe one run again."
+	mode=only only="lease_c0 m_overwrite"
+fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
@@ -293,4 +300,5 @@ if [ $mode = full ]; then
 	cp "$work"/trace_*.txt traces
 fi
 [ "$results" = /dev/null ] || cp "$work/results" "$results"
-[ $wrong = 0 ]
+[ $wrong = 0 ] || exit
+[ $mode != quick ] || echo "$inputs" >quick.txt
