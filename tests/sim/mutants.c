@@ -87,6 +87,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_OF_LATER] = "release-of-later",
 	[MUTANT_RELEASE_OUTDATED] = "release-outdated",
 	[MUTANT_RELEASE_REJUDGES] = "release-rejudges",
+	[MUTANT_RELEASE_BY_ONE] = "release-by-one",
 	[MUTANT_RELEASE_NEXT] = "release-next",
 	[MUTANT_RELEASE_YOUNGER] = "release-younger",
 	[MUTANT_RELEASE_RESTARTS] = "release-restarts",

@@ -18,16 +18,26 @@ static void isolate(struct fixture *f, unsigned id, bool cut)
 }
 
 /* Masters 1 to @stale keep the first lock. The last master grants the second one, to @value. */
-static void lock_again(struct fixture *f, unsigned stale, const char *value)
+static void lock_again_apart(struct fixture *f, unsigned stale, const char *value)
 {
 	fixture_lock_ok(f, 1, "k", "me", TTL_MS);
 	for (unsigned id = 1; id <= stale; id++)
 		isolate(f, id, true);
 	assert_int_equal(fixture_outcome(f, fixture_release(f, f->n, "k", "me")), OUT_OK);
 	fixture_lock_ok(f, f->n, "k", value, TTL_MS);
+}
+
+static void rejoin(struct fixture *f, unsigned stale)
+{
 	for (unsigned id = 1; id <= stale; id++)
 		isolate(f, id, false);
 	fixture_run_ms(f, 1);
+}
+
+static void lock_again(struct fixture *f, unsigned stale, const char *value)
+{
+	lock_again_apart(f, stale, value);
+	rejoin(f, stale);
 }
 
 static enum outcome release(struct fixture *f)
@@ -105,6 +115,25 @@ static void promise_may_be_the_later_lock(void **state)
 	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_UNKNOWN);
 	fixture_let_go(f);
 	assert_repetition_releases(f);
+}
+
+/* The last master has alone taken an update, and answers before those that have not. */
+static void half_done_update_hides_no_later_lock(void **state)
+{
+	(void)state;
+	for (unsigned n = 3; n <= 5; n += 2) {
+		struct fixture *f = fixture_new(n, NULL);
+		lock_again_apart(f, n / 2, "me");
+		fixture_lose(f, n, 0, MSG_ACCEPT);
+		assert_int_equal(
+			fixture_await(f, fixture_update(f, n, "k", "me", "new")), OUT_UNKNOWN);
+		fixture_let_go(f);
+		rejoin(f, n / 2);
+		for (unsigned id = n / 2 + 1; id < n; id++)
+			f->way_ms[1][id] = 2;
+		assert_int_equal(fixture_await(f, fixture_release(f, 1, "k", "me")), OUT_UNKNOWN);
+		fixture_free(f);
+	}
 }
 
 static void stale_copy_is_no_update(void **state)
@@ -207,6 +236,7 @@ int main(void)
 		cmocka_unit_test(slow_master_makes_the_later_lock_no_younger),
 		cmocka_unit_test(release_that_was_put_off_finds_the_later_lock),
 		cmocka_unit_test(promise_may_be_the_later_lock),
+		cmocka_unit_test(half_done_update_hides_no_later_lock),
 		cmocka_unit_test(stale_copy_is_no_update),
 		cmocka_unit_test(later_lock_is_extended_and_broken),
 		cmocka_unit_test(later_lock_of_another_client_is_no_doubt),

@@ -308,6 +308,13 @@ void release_voided(struct engine *e, struct op *op)
 		unknown_later(e, op);
 }
 
+/* A write may have reached this master alone, so only the value of the grant rules a lock out. */
+static bool may_be_meant(const struct engine *e, const struct op *op, const struct answer *a)
+{
+	bool written = version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) != 0;
+	return release_is_of(e, op, a->uid.n, written ? op_value(e, op) : answer_value(e, a));
+}
+
 /* Count the masters that acknowledged, but hold a later lock that the client may mean. The sticky
  * coordinator has compared only its own copy, whose release it may have missed. It must not release
  * the later lock instead: the client may have taken that after it gave up this request.
@@ -327,7 +334,7 @@ static unsigned count_later_locks(const struct engine *e, struct op *op)
 			a->held_ns <= request_age_ns)
 			continue;
 		a->held_ns = UINT64_MAX; /* it stays older, however long other answers take */
-		n += release_is_of(e, op, a->uid.n, answer_value(e, a));
+		n += may_be_meant(e, op, a);
 	}
 	return n;
 }
