@@ -220,6 +220,7 @@ enum mutant {
 	MUTANT_SYNC_PROMISELESS,     /* promised ballots are not taken over */
 	MUTANT_HEARSAY_COUNTS,       /* a value that was told counts like one that was written */
 	MUTANT_SYNC_VERSIONLESS,     /* the first value told, not the highest version */
+	MUTANT_SYNC_YOUNG,           /* the first age told, not the greatest */
 	MUTANT_SYNC_SHORT,           /* leases end early after a restart */
 	MUTANT_CLEAN_ALWAYS,         /* a stop is in good order whatever is held */
 	MUTANT_CLEAN_HASTY,          /* a master votes at once, whatever the others have granted */

@@ -192,6 +192,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SYNC_PROMISELESS] = "sync-promiseless",
 	[MUTANT_HEARSAY_COUNTS] = "hearsay-counts",
 	[MUTANT_SYNC_VERSIONLESS] = "sync-versionless",
+	[MUTANT_SYNC_YOUNG] = "sync-young",
 	[MUTANT_SYNC_SHORT] = "sync-short",
 	[MUTANT_CLEAN_ALWAYS] = "clean-always",
 	[MUTANT_CLEAN_HASTY] = "clean-hasty",

@@ -1,6 +1,6 @@
 /* A RELEASE is under way for long, or the node that sends it has missed an earlier one. Dangers: it
  * takes a lock that its client, or the next one with this value, took later; it waits for a master
- * that cannot change its answer. */
+ * that cannot change its answer; it takes its own lock for a later one. */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
@@ -254,6 +254,38 @@ static void late_majority_is_ok(void **state)
 	fixture_free(f);
 }
 
+/* ---- the lock is older than the request ---- */
+
+/* Masters 1 and 2 grant the lock, and master 3 votes only after the release was asked for. Master 2
+ * restarts, and hears from master @first before the other. */
+static void release_beside_a_late_vote(unsigned first)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_delay(f, 1, 3, MSG_TRYLOCK);
+	fixture_delay(f, 1, 3, MSG_CONFIRM);
+	fixture_lock_ok(f, 1, "k", "me", TTL_MS);
+	fixture_crash(f, 2);
+	fixture_restart(f, 2);
+	fixture_run_ms(f, 100);
+	uint64_t tag = fixture_release(f, 3, "k", "me");
+	fixture_run_ms(f, 100);
+	fixture_let_go(f);
+	fixture_sever(f, 1, 3);
+	f->way_ms[first == 1 ? 3 : 1][2] = 2;
+	fixture_run_ms(f, 830);
+	fixture_status(f, 2, NODE_RESYNC);
+	assert_int_equal(fixture_await(f, tag), OUT_BUSY); /* too late for a RELEASE */
+	assert_int_equal(fixture_await(f, fixture_release(f, 3, "k", "me")), OUT_OK);
+	fixture_free(f);
+}
+
+static void restart_makes_a_lock_no_younger(void **state)
+{
+	(void)state;
+	release_beside_a_late_vote(1);
+	release_beside_a_late_vote(3);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -265,6 +297,7 @@ int main(void)
 		cmocka_unit_test(next_one_locks_after_two_rounds),
 		cmocka_unit_test(silent_master_is_not_waited_for),
 		cmocka_unit_test(late_majority_is_ok),
+		cmocka_unit_test(restart_makes_a_lock_no_younger),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -437,18 +437,23 @@ static uint64_t end_of_copy(const struct engine *e, const struct sync_entry *s)
  * has to be told on. */
 #define TOLD_HELD_MAX_NS (SPAN_MAX_NS / 2)
 
+static int64_t reported_since_ns(const struct engine *e, const struct sync_entry *s)
+{
+	uint64_t held_ns = s->held_ns < TOLD_HELD_MAX_NS ? s->held_ns : TOLD_HELD_MAX_NS;
+	return (int64_t)e->now.slow_ns - (int64_t)held_ns;
+}
+
 static void fill(
 	struct engine *e, uint32_t ref, uint32_t side, const struct sync_entry *s, uint16_t flags)
 {
 	struct lease *l = lease_at(e, ref);
-	uint64_t held_ns = s->held_ns < TOLD_HELD_MAX_NS ? s->held_ns : TOLD_HELD_MAX_NS;
 	*l = (struct lease){
 		.token = s->uid.n,
 		.cid = s->uid.cid,
 		.maxn = s->maxn,
 		.end_ns = flags & LEASE_COPY ? end_of_copy(e, s)
 					     : end_of_remaining(e, s->remaining_ns),
-		.since_ns = (int64_t)e->now.slow_ns - (int64_t)held_ns,
+		.since_ns = reported_since_ns(e, s),
 		.side = side,
 		.key_bytes = (uint16_t)s->key.len,
 		.value_bytes = (uint16_t)s->value.len,
@@ -627,6 +632,9 @@ uint32_t lease_add_report(struct engine *e, uint64_t hash, uint32_t ref, const s
 			side->last_op = s->op_id;
 		}
 	}
+	/* A master that has voted late underrates the age, by which a release knows its lock. */
+	if (reported_since_ns(e, s) < l->since_ns)
+		l->since_ns = reported_since_ns(e, s);
 	outlast(e, hash, ref, s->remaining_ns);
 	lease_raise_maxn(e, ref, s->maxn);
 	if ((l->flags & LEASE_UNCONFIRMED) && !(s->flags & SYNC_UNCONFIRMED)) {
