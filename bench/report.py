@@ -12,8 +12,9 @@ import builds
 import duels
 import rivals
 import servers
+import tails
 
-Result = collections.namedtuple("Result", "taking_part remarks loads figures memory percentiles duels")
+Result = collections.namedtuple("Result", "taking_part remarks loads figures memory percentiles duels tails")
 
 OPERATION = {"one": "SET key value NX PX", "three": "lock and release"}
 HEADINGS = {
@@ -128,17 +129,6 @@ def twins(result, group, depths):
     return lines
 
 
-def tails(result: Result, group: str) -> list[str]:
-    """locker's p99 against that of the server without work, at each rate that both were offered."""
-    names = ("locker1", "floor1") if group == "one" else ("locker3", "floor3")
-    rows = []
-    for rate in result.loads[group]:
-        own, floor = (median(result, name, "rate", rate, "p99") for name in names)
-        if own and floor:
-            rows.append(f"| {rate} | {own / floor:.2f} |")
-    return ["", "p99, locker divided by no work:", "", "| offered/s | ratio |", "| ---: | ---: |", *rows] if rows else []
-
-
 def processor():
     with open("/proc/cpuinfo", encoding="ascii", errors="replace") as info:
         names = [line.split(":", 1)[1].strip() for line in info if line.startswith("model name")]
@@ -174,7 +164,8 @@ def write(args, result, busy_before, stolen, seconds):
                   *twins(result, group, depths), "",
                   "As many a second as offered, at fixed times; latency of the lock from then on:",
                   "",
-                  *table(result, group, "rate", result.loads[group], "offered/s"), *tails(result, group)]
+                  *table(result, group, "rate", result.loads[group], "offered/s"),
+                  *tails.table(result.tails, group)]
     if result.memory:
         lines += ["", "## Memory", "", "By how much a server's resident memory grew for one more "
                   "lease, with a key and a value of 16 bytes each, garbage included:",

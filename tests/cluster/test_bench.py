@@ -193,6 +193,18 @@ class Turns(unittest.TestCase):
             "| locker with two threads | locker with one thread | 16 | 0,1 | 1.250 (1.250 to 1.250) |"])
         self.assertEqual(duels.table(planned, "three"), [])
 
+    def test_one_stall_does_not_decide_the_ratio_of_the_p99(self) -> None:
+        with mock.patch.object(sys, "path", [BENCH, *sys.path]):
+            contenders, tails = map(importlib.import_module, ("contenders", "tails"))
+        taking_part = [c for c in contenders.CONTENDERS if c.name in ("locker1", "locker3", "floor3")]
+        tail, = tails.plan(taking_part, {"locker3": 30900})
+        p99_us = {"locker3": iter([330, 9000, 300, 310, 290]), "floor3": iter([200, 210, 190, 8000, 180])}
+        begun = []
+        tail.measure(lambda side, _: begun.append(side.name) or next(p99_us[side.name]))
+        self.assertEqual(begun[:4], ["locker3", "floor3", "floor3", "locker3"])
+        self.assertEqual(tails.table([tail], "three")[-1], "| 15000 | 310 (300 to 330) | 200 (190 to 210) | 1.55 |")
+        self.assertEqual(tails.table([tail], "one"), [])
+
     def test_a_missing_build_is_named(self) -> None:
         done = self.turns("this", "no/lockerd")
         self.assertEqual(done.returncode, 2)
