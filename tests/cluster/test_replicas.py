@@ -118,7 +118,7 @@ class Reads(Case):
     def test_waitrelease(self):
         master, replica, key = self.connect(3), self.connect(4), self.key
         self.assertEqual(replica.cmd("WAITRELEASE", key, 100), b"NOTLOCKED")
-        for ttl, release in ((20000, True), (700, False)):
+        for ttl, release in ((20000, True), (2000, False)):
             self.granted(master.cmd("LOCK", key, "v", ttl))
             self.assertEqual(replica.cmd("WAITFOR", key, 20000), b"v")
             join = background(replica.cmd, "WAITRELEASE", key, 20000)
