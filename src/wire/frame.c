@@ -63,7 +63,7 @@ _Static_assert(CLIENT_NAME_MAX_BYTES <= UINT8_MAX, "the length of a name is a u8
  * is needed by nobody; an ACCEPT that writes back what it found has the op_id it found, maybe 0. */
 static const struct {
 	uint16_t all;    /* every one of these */
-	uint16_t any_of; /* at least one of these; 0: no such rule */
+	uint16_t any_of; /* at least one of these fields, or the value; 0: no such rule */
 } needs[MSG_TYPE_MAX + 1] = {
 	[MSG_TRYLOCK] = {WITH_KEY | WITH_NODE | HAS_UID | HAS_LEASE, 0},
 	[MSG_RELEASE] = {WITH_KEY | HAS_UID, 0},
@@ -146,12 +146,35 @@ int frame_header_decode(const uint8_t *p, size_t len, struct frame_header *ret)
 	return 0;
 }
 
+/* A message's shape is its type and its fields. A lock and its release have three shapes. Encoder
+ * and decoder pass these as constants, so the compiler folds the general rules for each of them. */
+#define SHAPE(type, has) ((unsigned)(has) << 8 | (unsigned)(type))
+#define FOLDED           inline __attribute__((always_inline))
+
+enum {
+	USUAL_TRYLOCK = SHAPE(MSG_TRYLOCK, HAS_UID | HAS_LEASE),
+	USUAL_CONFIRM = SHAPE(MSG_CONFIRM, HAS_UID),
+	USUAL_RELEASE = SHAPE(MSG_RELEASE, HAS_UID | HAS_B),
+};
+
+static bool has_seldom(const struct msg *m)
+{
+	return (m->prev.n | m->prev.cid | m->b.n | m->b.cid | m->b.seq | m->n | m->op_id |
+		       m->remaining_ns | m->held_ns | m->cursor) != 0;
+}
+
+/* True if put_head() writes all of @m. */
+static bool is_bare(const struct msg *m)
+{
+	return !has_seldom(m) && (m->uid.n | m->uid.cid) == 0 &&
+	       (m->lease_ms | m->node | m->key.len | m->value.len | m->name.len) == 0;
+}
+
 static unsigned msg_has(const struct msg *m)
 {
 	unsigned often = (unsigned)((m->uid.n | m->uid.cid) != 0) * HAS_UID |
 			 (unsigned)(m->lease_ms != 0) * HAS_LEASE;
-	if ((m->prev.n | m->prev.cid | m->b.n | m->b.cid | m->b.seq | m->n | m->op_id |
-		    m->remaining_ns | m->held_ns | m->cursor) == 0)
+	if (!has_seldom(m))
 		return often;
 	return often | (unsigned)((m->prev.n | m->prev.cid) != 0) * HAS_PREV |
 	       (unsigned)((m->b.n | m->b.cid | m->b.seq) != 0) * HAS_B |
@@ -160,7 +183,7 @@ static unsigned msg_has(const struct msg *m)
 	       (unsigned)(m->held_ns != 0) * HAS_HELD | (unsigned)(m->cursor != 0) * HAS_CURSOR;
 }
 
-static size_t fields_bytes(unsigned has)
+static FOLDED size_t fields_bytes(unsigned has)
 {
 	/* By HAS_UID, HAS_LEASE, HAS_PREV and HAS_B. */
 	static const uint8_t first[] = {
@@ -199,10 +222,11 @@ static bool reply_valid(const struct msg *m)
 	       (ANSWERED >> m->req_type & 1) != 0;
 }
 
-/* Whether @m, whose fields are @has, is a message that may be sent: one rule for both ends. */
-static bool msg_valid(const struct msg *m, unsigned has)
+/* Whether @m, which has @shape, is a message that may be sent: one rule for both ends. */
+static FOLDED bool msg_valid(const struct msg *m, unsigned shape)
 {
-	if (m->type == 0 || m->type > MSG_TYPE_MAX)
+	unsigned type = (uint8_t)shape, has = shape >> 8;
+	if (type == 0 || type > MSG_TYPE_MAX)
 		return false;
 	if (m->slot >= SLOTS_MAX || m->key.len > KEY_MAX_BYTES ||
 		m->name.len > CLIENT_NAME_MAX_BYTES || m->lease_ms > LEASE_MAX_MS)
@@ -212,19 +236,20 @@ static bool msg_valid(const struct msg *m, unsigned has)
 		return false;
 	if (m->uid.n > BALLOT_MAX || ((has & HAS_SELDOM) != 0 && !seldom_valid(m)))
 		return false;
-	if (m->type == MSG_REPLY)
+	if (type == MSG_REPLY)
 		return reply_valid(m);
 	if ((m->verdict | m->req_type) != 0)
 		return false;
+	unsigned all = needs[type].all, any_of = needs[type].any_of;
 	bool value = m->value.len != 0 || (m->flags & MSG_HAS_VALUE) != 0;
-	unsigned with = has | (unsigned)(m->key.len != 0) * WITH_KEY |
-			(unsigned)(m->node != 0) * WITH_NODE | (unsigned)value * WITH_VALUE;
-	unsigned all = needs[m->type].all;
-	unsigned any_of = needs[m->type].any_of;
-	return (with & all) == all && (any_of == 0 || (with & any_of) != 0);
+	if (((all & WITH_KEY) && m->key.len == 0) || ((all & WITH_NODE) && m->node == 0))
+		return false;
+	if ((all & HAS_ALL & ~has) != 0 || ((all & WITH_VALUE) && !value))
+		return false;
+	return any_of == 0 || (any_of & has) != 0 || ((any_of & WITH_VALUE) && value);
 }
 
-static uint8_t *put_fields(uint8_t *p, const struct msg *m, unsigned has)
+static FOLDED uint8_t *put_fields(uint8_t *p, const struct msg *m, unsigned has)
 {
 	if (has & HAS_UID) {
 		put_u64(p, m->uid.n);
@@ -260,7 +285,7 @@ static uint8_t *put_fields(uint8_t *p, const struct msg *m, unsigned has)
 
 /* What follows the fields; NULL: one was sent as zero, which would make a second way to write the
  * same message. */
-static const uint8_t *get_fields(const uint8_t *p, struct msg *m, unsigned has)
+static FOLDED const uint8_t *get_fields(const uint8_t *p, struct msg *m, unsigned has)
 {
 	if (has & HAS_UID) {
 		m->uid = (struct ballot){get_u64(p), get_u64(p + 8)};
@@ -325,12 +350,10 @@ static int encode_bare_reply(struct buf *b, const struct msg *m)
 	return 0;
 }
 
-int msg_encode(struct buf *b, const struct msg *m)
+static FOLDED int encode(struct buf *b, const struct msg *m, unsigned shape)
 {
-	unsigned has = msg_has(m);
-	if (m->type == MSG_REPLY && (has | m->node | m->key.len | m->value.len | m->name.len) == 0)
-		return encode_bare_reply(b, m);
-	CHECK(msg_valid(m, has));
+	unsigned has = shape >> 8;
+	CHECK(msg_valid(m, shape));
 	size_t len = MSG_HEAD_BYTES + fields_bytes(has) + m->key.len + m->value.len + m->name.len;
 	uint8_t *p = buf_reserve(b, len);
 	if (p == NULL)
@@ -349,13 +372,26 @@ int msg_encode(struct buf *b, const struct msg *m)
 	return 0;
 }
 
-int msg_decode(const uint8_t *p, size_t len, struct msg *ret, size_t *ret_used)
+int msg_encode(struct buf *b, const struct msg *m)
 {
-	if (len < MSG_HEAD_BYTES)
-		return -EBADMSG;
-	size_t msg_bytes = get_u16(p);
-	unsigned has = get_u16(p + 8);
-	struct msg *m = ret;
+	if (m->type == MSG_REPLY && is_bare(m))
+		return encode_bare_reply(b, m);
+	unsigned shape = SHAPE(m->type, msg_has(m));
+	switch (shape) {
+	case USUAL_TRYLOCK:
+		return encode(b, m, USUAL_TRYLOCK);
+	case USUAL_CONFIRM:
+		return encode(b, m, USUAL_CONFIRM);
+	case USUAL_RELEASE:
+		return encode(b, m, USUAL_RELEASE);
+	default:
+		return encode(b, m, shape);
+	}
+}
+
+/* Read what put_head() writes, and clear the rest of @m. */
+static FOLDED void get_head(const uint8_t *restrict p, struct msg *restrict m)
+{
 	msg_clear(m);
 	m->type = p[2];
 	m->verdict = p[3];
@@ -363,13 +399,14 @@ int msg_decode(const uint8_t *p, size_t len, struct msg *ret, size_t *ret_used)
 	m->req_type = p[5];
 	m->slot = get_u16(p + 6);
 	m->req = get_u64(p + 16);
-	/* As encode_bare_reply() writes it. */
-	if (msg_bytes == MSG_HEAD_BYTES && get_u64(p + 8) == 0 && m->type == MSG_REPLY) {
-		if (m->slot >= SLOTS_MAX || !reply_valid(m))
-			return -EBADMSG;
-		*ret_used = msg_bytes;
-		return 0;
-	}
+}
+
+static FOLDED int decode(
+	const uint8_t *restrict p, size_t len, struct msg *restrict m, unsigned shape)
+{
+	unsigned has = shape >> 8;
+	size_t msg_bytes = get_u16(p);
+	get_head(p, m);
 	m->key.len = get_u16(p + 10);
 	m->node = p[12];
 	m->name.len = p[13];
@@ -380,11 +417,39 @@ int msg_decode(const uint8_t *p, size_t len, struct msg *ret, size_t *ret_used)
 		MSG_HEAD_BYTES + fields_bytes(has) + m->key.len + m->value.len + m->name.len)
 		return -EBADMSG;
 	m->key.p = get_fields(p + MSG_HEAD_BYTES, m, has);
-	if (m->key.p == NULL || !msg_valid(m, has))
+	if (m->key.p == NULL || !msg_valid(m, shape))
 		return -EBADMSG;
 	m->value.p = m->key.p + m->key.len;
 	m->name.p = m->value.p + m->value.len;
-	*ret_used = msg_bytes;
+	return 0;
+}
+
+/* @len covers the head at least. */
+static int decode_any(const uint8_t *p, size_t len, struct msg *ret)
+{
+	/* As encode_bare_reply() writes it. */
+	if (get_u16(p) == MSG_HEAD_BYTES && get_u64(p + 8) == 0 && p[2] == MSG_REPLY) {
+		get_head(p, ret);
+		return ret->slot < SLOTS_MAX && reply_valid(ret) ? 0 : -EBADMSG;
+	}
+	unsigned shape = SHAPE(p[2], get_u16(p + 8));
+	switch (shape) {
+	case USUAL_TRYLOCK:
+		return decode(p, len, ret, USUAL_TRYLOCK);
+	case USUAL_CONFIRM:
+		return decode(p, len, ret, USUAL_CONFIRM);
+	case USUAL_RELEASE:
+		return decode(p, len, ret, USUAL_RELEASE);
+	default:
+		return decode(p, len, ret, shape);
+	}
+}
+
+int msg_decode(const uint8_t *p, size_t len, struct msg *ret, size_t *ret_used)
+{
+	if (len < MSG_HEAD_BYTES || decode_any(p, len, ret) != 0)
+		return -EBADMSG;
+	*ret_used = get_u16(p);
 	return 0;
 }
 
