@@ -21,6 +21,15 @@ endif
 if get_option('b_pgo') == 'use' # what the training did not run is compiled as without it, and not for size
     add_project_arguments(cc.get_supported_arguments(
         '-fprofile-partial-training', '-Wno-missing-profile', '-Wno-error=coverage-mismatch'), language: 'c')
+    tuning = cc.get_supported_arguments(
+        # GCC compiles the rarer ways of the training for size: it divides where it could multiply, ...
+        '--param=hot-bb-count-ws-permille=1000',
+        # ... and copies a short message by `rep movs`.
+        '-mmemcpy-strategy=libcall:-1:noalign',
+        # Intel's cores from Skylake to Comet Lake decode a jump anew each time if it crosses 32 bytes.
+        '-Wa,-mbranches-within-32B-boundaries')
+    add_project_arguments(tuning, language: 'c')
+    add_project_link_arguments(tuning, language: 'c')
 endif
 if get_option('debug_checks')
     add_project_arguments('-DLOCKER_DEBUG_CHECKS', language: 'c')
