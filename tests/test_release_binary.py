@@ -25,6 +25,7 @@ NEEDED = {
     "src/frontend/op_mail.c:op_mail_ahead": ["map_prefetch", "tombs_prefetch", "engine_prefetch_leases"],
     "src/transport/peers_in.c:look_ahead": ["map_prefetch", "tombs_prefetch", "engine_prefetch_leases",
                                             "engine_prefetch_round"],
+    "src/mail/mailbox.c:mailbox_take": ["prefetch_records"],
     "src/engine/engine.c:on_op": ["op_prefetch_answers"],
     "src/engine/engine.c:engine_prefetch_round": ["op_prefetch_answers"],
     "src/frontend/command_call.c:next_call": ["prefetch_to_write"],

@@ -17,9 +17,9 @@ void client_close(struct shard *s, struct link *link);
 /* A result of this shard's engine: answer the client here, or mail it to the thread it belongs to.
  */
 void client_result(struct shard *s, const struct result *r);
-/* Ask for the cache lines that the operations among the next records of the mailbox will touch. */
+/* Ask for the cache lines that the operations among @n records will touch. */
 enum { MAILS_AHEAD_MAX = ENGINE_PREFETCH_MAX };
-void op_mail_ahead(struct shard *s, unsigned records);
+void op_mail_ahead(struct shard *s, const struct mail_view *mail, unsigned n);
 void client_mail(struct shard *s, unsigned from, uint16_t type, const void *body, size_t bytes);
 /* The control thread is through with a SETNODES. */
 void client_setnodes_done(struct shard *s, const struct mail_setnodes_done *done);

@@ -104,7 +104,6 @@ void op_mail_take(const struct shard *s, const void *body, size_t bytes, struct 
 		.kind = (enum op_kind)m->kind,
 		.tag = m->tag,
 		.hash = m->hash,
-		.key = take_view(&p, m->key_bytes),
 		.token = m->token,
 		.wait_ms = m->wait_ms,
 		.asked_fast_ns = s->now.fast > elapsed ? s->now.fast - elapsed : 0,
@@ -119,6 +118,7 @@ void op_mail_take(const struct shard *s, const void *body, size_t bytes, struct 
 		.receipt = (bits & BIT_RECEIPT) != 0,
 		.receipt_late = (bits & BIT_RECEIPT_LATE) != 0,
 	};
+	ret->key = take_view(&p, m->key_bytes);
 	ret->value = take_view(&p, m->value_bytes);
 	ret->new_value = take_view(&p, m->new_bytes);
 	ret->client = take_view(&p, m->client_bytes);
@@ -193,7 +193,6 @@ void result_mail_take(const void *body, size_t bytes, struct result *ret)
 		.answered = m->answered,
 		.node = m->node,
 		.sent = m->sent,
-		.value = take_view(&p, m->value_bytes),
 		.remaining_ns = m->remaining_ns,
 		.held_ns = m->held_ns,
 		.elapsed_ns = m->elapsed_ns,
@@ -202,18 +201,19 @@ void result_mail_take(const void *body, size_t bytes, struct result *ret)
 		ret->event = m->event;
 	else
 		ret->receipt = m->event != 0;
+	ret->value = take_view(&p, m->value_bytes);
 	ret->client = take_view(&p, m->client_bytes);
 	CHECK((size_t)(p - (const uint8_t *)body) == bytes);
 }
 
-void op_mail_ahead(struct shard *s, unsigned records)
+void op_mail_ahead(struct shard *s, const struct mail_view *mail, unsigned n)
 {
-	const void *ops[MAILS_AHEAD_MAX];
-	CHECK(records <= MAILS_AHEAD_MAX);
-	unsigned n = mailbox_look_ahead(s->mail, MAIL_OP, records, ops);
+	CHECK(n <= MAILS_AHEAD_MAX);
 	uint64_t hashes[MAILS_AHEAD_MAX];
+	unsigned keys = 0;
 	for (unsigned i = 0; i < n; i++)
-		hashes[i] = ((const struct mail_op *)ops[i])->hash;
-	if (n > 0)
-		engine_prefetch_leases(s->engine, hashes, n);
+		if (mail[i].type == MAIL_OP)
+			hashes[keys++] = ((const struct mail_op *)mail[i].body)->hash;
+	if (keys > 0)
+		engine_prefetch_leases(s->engine, hashes, keys);
 }

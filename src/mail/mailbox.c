@@ -11,6 +11,7 @@ enum {
 	THREADS_TOTAL_MAX = THREADS_MAX + 1, /* the control thread */
 	LINE_BYTES = 128,                    /* neighbouring cache lines are fetched in pairs */
 	OVERFLOW_KEEP_BYTES = 256 * 1024,    /* memory an empty overflow may keep */
+	READ_AHEAD_BYTES = 4096,             /* two batches of usual records */
 };
 
 /* In front of each body; whole record a multiple of its size, so one always fits before the end. */
@@ -37,7 +38,9 @@ struct ring {
 	/* The receiver's own. */
 	_Alignas(LINE_BYTES) uint64_t head_next; /* end of what was taken; `head` follows */
 	uint64_t mark;                           /* how far mailbox_next() may go */
-	uint8_t *data;                           /* both; immutable */
+	uint64_t prefetched;
+	/* Immutable. Both read it for each record, so no line that either writes may hold it. */
+	_Alignas(LINE_BYTES) uint8_t *data;
 };
 
 /* Senders whose mail has not been read up to the mark, in turn. */
@@ -57,7 +60,7 @@ struct mailbox {
 	/* Receiver. */
 	struct turns turns;
 	unsigned turn;     /* the sender behind the one that was read last */
-	struct ring *lent; /* the ring of the record given out last */
+	struct ring *lent; /* the ring of the records given out last */
 };
 
 struct mailbox_mesh {
@@ -302,7 +305,7 @@ void mailbox_collect(struct mailbox *m)
 		t->at = 0;
 }
 
-/* The sender whose turn it is has given a record; @was_last: there is no more of him. */
+/* The sender whose turn it is has given records; @was_last: it has no more. */
 static void turn_over(struct turns *t, bool was_last)
 {
 	if (was_last)
@@ -327,44 +330,47 @@ static const struct record *read_record(
 	return rec;
 }
 
-unsigned mailbox_look_ahead(
-	const struct mailbox *m, uint16_t type, unsigned records, const void **ret)
+/* The lines of a ring come from another core, and each record tells where the next one begins. */
+static void prefetch_records(const struct mailbox_mesh *mesh, struct ring *r)
 {
-	const struct mailbox_mesh *mesh = m->mesh;
-	struct turns t = m->turns;
-	uint64_t at[THREADS_TOTAL_MAX];
-	unsigned n = 0;
-	for (unsigned i = 0; i < t.n; i++)
-		at[t.from[i]] = ring_of(mesh, t.from[i], m->self)->head_next;
-	for (; records > 0 && t.n > 0; records--) {
-		unsigned from = t.from[t.at];
-		const struct ring *r = ring_of(mesh, from, m->self);
-		const struct record *rec = read_record(mesh, r, &at[from]);
-		if (rec->type == type)
-			ret[n++] = rec + 1;
-		turn_over(&t, at[from] == r->mark);
+	uint64_t at = r->prefetched > r->head_next ? r->prefetched : r->head_next;
+	uint64_t end = r->head_next + READ_AHEAD_BYTES;
+	for (end = end < r->mark ? end : r->mark; at < end; at += LINE_BYTES / 2)
+		__builtin_prefetch(r->data + (at & (mesh->ring_bytes - 1)));
+	r->prefetched = at;
+}
+
+unsigned mailbox_take(struct mailbox *m, unsigned most, unsigned *ret_from, struct mail_view *ret)
+{
+	struct turns *t = &m->turns;
+
+	give_back(m);
+	if (t->n == 0)
+		return 0;
+	unsigned from = t->from[t->at], n = 0;
+	struct ring *r = ring_of(m->mesh, from, m->self);
+	prefetch_records(m->mesh, r);
+	for (; n < most && r->head_next != r->mark; n++) {
+		const struct record *rec = read_record(m->mesh, r, &r->head_next);
+		ret[n] =
+			(struct mail_view){.body = rec + 1, .bytes = rec->bytes, .type = rec->type};
 	}
+	turn_over(t, r->head_next == r->mark);
+	m->turn = from + 1;
+	m->lent = r;
+	*ret_from = from;
 	return n;
 }
 
 const void *mailbox_next(
 	struct mailbox *m, unsigned *ret_from, uint16_t *ret_type, size_t *ret_bytes)
 {
-	struct turns *t = &m->turns;
-
-	give_back(m);
-	if (t->n == 0)
+	struct mail_view one;
+	if (mailbox_take(m, 1, ret_from, &one) == 0)
 		return NULL;
-	unsigned from = t->from[t->at];
-	struct ring *r = ring_of(m->mesh, from, m->self);
-	const struct record *rec = read_record(m->mesh, r, &r->head_next);
-	turn_over(t, r->head_next == r->mark);
-	m->turn = from + 1;
-	m->lent = r;
-	*ret_from = from;
-	*ret_type = rec->type;
-	*ret_bytes = rec->bytes;
-	return rec + 1;
+	*ret_type = one.type;
+	*ret_bytes = one.bytes;
+	return one.body;
 }
 
 bool mailbox_has_mail(const struct mailbox *m)

@@ -23,7 +23,7 @@ static unsigned control_thread(const struct shard *s)
 	return s->cfg.threads;
 }
 
-static void carry_out(struct shard *s, const struct effect *fx)
+static void carry_out_one(struct shard *s, const struct effect *fx)
 {
 	switch (fx->type) {
 	case FX_SEND:
@@ -38,6 +38,12 @@ static void carry_out(struct shard *s, const struct effect *fx)
 			fx->ceiling_n);
 		break;
 	}
+}
+
+static void carry_out(struct shard *s)
+{
+	for (const struct effect *fx = s->fx.v, *end = fx + s->fx.n; fx < end; fx++)
+		carry_out_one(s, fx);
 }
 
 /* ---- mail ---- */
@@ -209,18 +215,16 @@ static void deliver(struct shard *s, unsigned from, uint16_t type, const void *b
 
 static void read_mail(struct shard *s)
 {
-	const void *body;
-	unsigned from;
-	uint16_t type;
-	size_t bytes;
+	struct mail_view mail[MAILS_AHEAD_MAX];
+	unsigned from, n;
 
-	for (unsigned i = 0; i < MAILS_PER_LOOP; i++) {
-		if (i % MAILS_AHEAD_MAX == 0)
-			op_mail_ahead(s, MAILS_AHEAD_MAX);
-		body = mailbox_next(s->mail, &from, &type, &bytes);
-		if (body == NULL)
+	for (unsigned done = 0; done < MAILS_PER_LOOP; done += n) {
+		n = mailbox_take(s->mail, MAILS_AHEAD_MAX, &from, mail);
+		if (n == 0)
 			break;
-		deliver(s, from, type, body, bytes);
+		op_mail_ahead(s, mail, n);
+		for (unsigned i = 0; i < n; i++)
+			deliver(s, from, mail[i].type, mail[i].body, mail[i].bytes);
 	}
 }
 
@@ -490,6 +494,7 @@ struct shard *shard_new(const struct shard_config *cfg, struct env *env, struct 
 	if (s == NULL)
 		return NULL;
 	s->cfg = *cfg;
+	shard_map_slots(s);
 	s->env = env;
 	s->mail = mail;
 	s->carry_out = carry_out;

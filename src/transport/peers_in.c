@@ -25,69 +25,26 @@ static uint64_t age_at_most(uint64_t now, uint64_t echo, uint64_t held, uint32_t
 	return before <= since ? since - before : since;
 }
 
-/* The next messages of a frame, looked at before their turn. */
+/* A frame that is being read. */
 struct inbound {
-	struct bytes raw[MSGS_AHEAD];
-	uint16_t owner[MSGS_AHEAD];
-	struct msg_in own[MSGS_AHEAD]; /* of this shard: decoded */
+	struct peer_link *pl;
+	uint64_t epoch, born;
+	const uint8_t *p, *end; /* what is not read yet */
+	uint32_t left;          /* messages there */
+	const char *wrong;      /* with the message at p; NULL: nothing */
 };
 
-/* Read the next messages of a frame, at most MSGS_AHEAD of @left, and ask for the cache lines that
- * they will touch: the engine's tables are far larger than the caches, and several misses take the
- * time of one. Returns how many were read; after less than that comes what @ret_wrong says. */
-static unsigned look_ahead(const struct shard *s, const uint8_t *p, const uint8_t *end,
-	uint32_t left, struct inbound *ret, const char **ret_wrong)
-{
-	uint64_t hashes[MSGS_AHEAD];
-	unsigned n = 0, keys = 0;
-	for (; n < MSGS_AHEAD && n < left; n++) {
-		struct msg_in *in = &ret->own[n];
-		uint16_t slot = 0;
-		size_t len = 0;
-		/* A node with one thread need not look who the owner is. */
-		if (s->cfg.threads > 1 && msg_peek(p, (size_t)(end - p), &slot, &len) != 0) {
-			*ret_wrong = "a malformed message";
-			break;
-		}
-		ret->owner[n] = slot % s->cfg.threads;
-		if (ret->owner[n] == s->cfg.index) {
-			if (msg_decode(p, (size_t)(end - p), &in->msg, &len) != 0) {
-				*ret_wrong = "a malformed message";
-				break;
-			}
-			slot = in->msg.slot;
-		}
-		if (slot >= s->cfg.engine.slots) {
-			*ret_wrong = "a message for a slot that does not exist";
-			break;
-		}
-		ret->raw[n] = bytes_of(p, len);
-		p += len;
-		if (ret->owner[n] != s->cfg.index)
-			continue;
-		if (in->msg.type == MSG_REPLY) {
-			in->hash = 0;
-			engine_prefetch_round(s->engine, &in->msg);
-		} else {
-			hashes[keys++] = in->hash = hash_bytes(in->msg.key);
-		}
-	}
-	if (keys > 1)
-		engine_prefetch_leases(s->engine, hashes, keys);
-	return n;
-}
-
 /* To the shard of its key. */
-static void pass_on(struct shard *s, struct peer_link *pl, uint64_t epoch, uint64_t born,
-	uint16_t owner, struct bytes raw)
+static void pass_on(struct shard *s, const struct inbound *f, unsigned owner, struct bytes raw)
 {
+	const struct peer_link *pl = f->pl;
 	struct peer *peer = s->peers->peer[pl->node];
-	if (epoch != s->cfg.members.epoch) {
+	if (f->epoch != s->cfg.members.epoch) {
 		peer->count.msgs_other_epoch++;
 		return;
 	}
-	struct mail_peer_in head = {.born_mclk = born,
-		.epoch = epoch,
+	struct mail_peer_in head = {.born_mclk = f->born,
+		.epoch = f->epoch,
 		.inc = pl->inc,
 		.index = pl->index,
 		.node = pl->node};
@@ -100,39 +57,72 @@ static void pass_on(struct shard *s, struct peer_link *pl, uint64_t epoch, uint6
 	memcpy(p + sizeof head, raw.p, raw.len);
 }
 
+/* Pass the next message on if it is for another shard. Returns its length; 0: it stays here. */
+static size_t pass_on_foreign(struct shard *s, const struct inbound *f)
+{
+	uint16_t slot;
+	size_t len;
+	if (s->cfg.threads == 1 || msg_peek(f->p, (size_t)(f->end - f->p), &slot, &len) != 0 ||
+		slot >= s->cfg.engine.slots || s->shard_of_slot[slot] == s->cfg.index)
+		return 0;
+	pass_on(s, f, s->shard_of_slot[slot], bytes_of(f->p, len));
+	return len;
+}
+
+/* Read on until MSGS_AHEAD messages for this shard are in @ret, and ask for the cache lines that
+ * they will touch: the engine's tables are far larger than the caches, and several misses take the
+ * time of one. Returns how many there are. */
+static unsigned look_ahead(struct shard *s, struct inbound *f, struct msg_in *ret)
+{
+	uint64_t hashes[MSGS_AHEAD];
+	unsigned keys = 0;
+	struct msg_in *in = ret;
+	for (size_t len; f->left > 0 && in < ret + MSGS_AHEAD; f->left--, f->p += len) {
+		len = pass_on_foreign(s, f);
+		if (len != 0)
+			continue;
+		if (msg_decode(f->p, (size_t)(f->end - f->p), &in->msg, &len) != 0) {
+			f->wrong = "a malformed message";
+			break;
+		}
+		if (in->msg.slot >= s->cfg.engine.slots) {
+			f->wrong = "a message for a slot that does not exist";
+			break;
+		}
+		if (in->msg.type == MSG_REPLY) {
+			in->hash = 0;
+			engine_prefetch_round(s->engine, &in->msg);
+		} else {
+			hashes[keys++] = in->hash = hash_bytes(in->msg.key);
+		}
+		in++;
+	}
+	if (keys > 1)
+		engine_prefetch_leases(s->engine, hashes, keys);
+	return (unsigned)(in - ret);
+}
+
 /* NULL or what is wrong. */
 static const char *messages_in(struct shard *s, struct peer_link *pl, const struct frame_header *h,
 	const uint8_t *frame, uint64_t born)
 {
-	const uint8_t *p = frame + FRAME_HEADER_BYTES, *end = frame + h->frame_bytes;
-	const char *wrong = NULL;
-	uint32_t left = h->count;
+	struct inbound f = {.pl = pl,
+		.epoch = h->epoch,
+		.born = born,
+		.p = frame + FRAME_HEADER_BYTES,
+		.end = frame + h->frame_bytes,
+		.left = h->count};
 
-	while (left > 0 && wrong == NULL) {
-		struct inbound ahead;
-		unsigned n = look_ahead(s, p, end, left, &ahead, &wrong);
-		for (unsigned i = 0; i < n;) {
-			unsigned own = 0;
-			if (pl->dropped)
-				return NULL;
-			while (i + own < n && ahead.owner[i + own] == s->cfg.index)
-				own++;
-			if (own > 0) {
-				i += peer_messages(
-					s, pl->node, pl->inc, h->epoch, &ahead.own[i], own);
-			} else {
-				pass_on(s, pl, h->epoch, born, ahead.owner[i], ahead.raw[i]);
-				i++;
-			}
-		}
-		if (n > 0)
-			p = ahead.raw[n - 1].p + ahead.raw[n - 1].len;
-		s->peers->peer[pl->node]->count.msgs_in += n;
-		left -= n;
+	while (f.left > 0 && f.wrong == NULL && !pl->dropped) {
+		struct msg_in own[MSGS_AHEAD];
+		unsigned n = look_ahead(s, &f, own);
+		for (unsigned i = 0; i < n && !pl->dropped;)
+			i += peer_messages(s, pl->node, pl->inc, f.epoch, &own[i], n - i);
 	}
-	if (wrong == NULL && !pl->dropped && p != end)
+	s->peers->peer[pl->node]->count.msgs_in += h->count - f.left;
+	if (f.wrong == NULL && !pl->dropped && f.p != f.end)
 		return "bytes left over in a frame";
-	return wrong;
+	return f.wrong;
 }
 
 static const char *header_wrong(

@@ -469,6 +469,7 @@ int world_setup(void **state)
 			.cluster_name = "test",
 			.client_addr = "127.0.0.1:7401",
 			.peer_addr = "127.0.0.1:7501"};
+		shard_map_slots(s);
 		s->env = &w.env;
 		s->mail = mailbox_of(w.mesh, i);
 		s->engine = (struct engine *)s;

@@ -147,10 +147,11 @@ void client_result(struct shard *s, const struct result *r)
 	s->clients->results++;
 }
 
-void op_mail_ahead(struct shard *s, unsigned records)
+void op_mail_ahead(struct shard *s, const struct mail_view *mail, unsigned n)
 {
 	(void)s;
-	(void)records;
+	(void)mail;
+	(void)n;
 }
 
 void client_mail(struct shard *s, unsigned from, uint16_t type, const void *body, size_t bytes)

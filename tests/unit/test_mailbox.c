@@ -97,34 +97,55 @@ static void test_mailbox_takes_turns_and_may_write_to_itself(void **state)
 	mailbox_mesh_free(mesh);
 }
 
-/* What is to come next, of one type, also where the ring begins anew. */
-static void test_mailbox_looks_ahead(void **state)
+/* A batch has one sender and ends at the mark, also where the ring begins anew. */
+static void test_mailbox_gives_batches_in_turn(void **state)
 {
 	(void)state;
 	unsigned wakes = 0, from;
-	uint16_t type;
-	size_t bytes;
-	const void *ahead[4];
+	struct mail_view mail[2];
 	struct mailbox_mesh *mesh = mailbox_mesh_new(3, RING);
 	struct mailbox *a = mailbox_of(mesh, 0), *b = mailbox_of(mesh, 1), *c = mailbox_of(mesh, 2);
-	for (unsigned round = 0; round < 3 * RING / 1000; round++) {
-		memset(mailbox_put(a, 2, 7, 1000), 1, 1000);
-		memset(mailbox_put(a, 2, 8, 8), 2, 8);
-		memset(mailbox_put(b, 2, 7, 500), 3, 500);
+	for (unsigned round = 0; round < RING / 1000; round++) {
+		for (uint16_t i = 0; i < 3; i++) {
+			memset(mailbox_put(a, 2, i, 1000), i, 1000);
+			memset(mailbox_put(b, 2, i, 1000), i, 1000);
+		}
 		mailbox_publish(a, no_wake, &wakes);
 		mailbox_publish(b, no_wake, &wakes);
-		assert_int_equal(mailbox_look_ahead(c, 7, 4, ahead), 0); /* not collected yet */
+		assert_int_equal(mailbox_take(c, 2, &from, mail), 0); /* not collected yet */
 		mailbox_collect(c);
-		assert_int_equal(mailbox_look_ahead(c, 7, 1, ahead), 1);
-		assert_int_equal(mailbox_look_ahead(c, 7, 4, ahead), 2);
-		assert_ptr_equal(mailbox_next(c, &from, &type, &bytes), ahead[0]);
-		assert_ptr_equal(mailbox_next(c, &from, &type, &bytes), ahead[1]);
-		assert_int_equal(mailbox_look_ahead(c, 7, 4, ahead), 0);
-		assert_int_equal(mailbox_look_ahead(c, 8, 4, ahead), 1);
-		assert_ptr_equal(mailbox_next(c, &from, &type, &bytes), ahead[0]);
-		assert_int_equal(type, 8);
+		for (unsigned turn = 0; turn < 4; turn++) {
+			unsigned first = turn < 2 ? 0 : 2, n = turn < 2 ? 2 : 1;
+			assert_int_equal(mailbox_take(c, 2, &from, mail), n);
+			assert_int_equal(from, turn % 2);
+			for (unsigned i = 0; i < n; i++) {
+				assert_int_equal(mail[i].type, first + i);
+				assert_int_equal(mail[i].bytes, 1000);
+				assert_int_equal(((const uint8_t *)mail[i].body)[999], first + i);
+			}
+		}
 		expect_nothing(c);
 	}
+	mailbox_mesh_free(mesh);
+}
+
+static void test_mailbox_sender_does_not_overwrite_a_batch_in_use(void **state)
+{
+	(void)state;
+	enum { BATCH = 8, BYTES = RING / 16 };
+	unsigned wakes = 0, from;
+	struct mail_view mail[BATCH];
+	struct mailbox_mesh *mesh = mailbox_mesh_new(2, RING);
+	struct mailbox *a = mailbox_of(mesh, 0), *b = mailbox_of(mesh, 1);
+	for (unsigned i = 0; i < BATCH; i++)
+		memset(mailbox_put(a, 1, 1, BYTES), 'a', BYTES);
+	mailbox_publish(a, no_wake, &wakes);
+	mailbox_collect(b);
+	assert_int_equal(mailbox_take(b, BATCH, &from, mail), BATCH);
+	while (!mailbox_crowded(a, 1))
+		memset(mailbox_put(a, 1, 1, BYTES), 'b', BYTES);
+	for (unsigned i = 0; i < BATCH; i++)
+		assert_null(memchr(mail[i].body, 'b', BYTES));
 	mailbox_mesh_free(mesh);
 }
 
@@ -538,7 +559,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_mailbox_shows_on_publish_reads_on_collect),
 		cmocka_unit_test(test_mailbox_takes_turns_and_may_write_to_itself),
-		cmocka_unit_test(test_mailbox_looks_ahead),
+		cmocka_unit_test(test_mailbox_gives_batches_in_turn),
+		cmocka_unit_test(test_mailbox_sender_does_not_overwrite_a_batch_in_use),
 		cmocka_unit_test(test_mailbox_wakes_a_sleeper_once),
 		cmocka_unit_test(test_mailbox_full_ring_overflows_in_order),
 		cmocka_unit_test(test_mailbox_wraps_at_every_offset),

@@ -60,13 +60,14 @@ struct shard {
 	struct peers *peers;
 	struct clients *clients;
 	struct guests *guests; /* NULL: no inlet */
-	/* Send, reply, ask for a ceiling. Other parts of the shard step the engine, and need not
-	 * know who does that. */
-	void (*carry_out)(struct shard *s, const struct effect *fx);
+	/* Do all of `fx`: send, reply, ask for a ceiling. Other parts of the shard step the engine,
+	 * and need not know who does that. */
+	void (*carry_out)(struct shard *s);
 	struct effects fx;
 	struct hot hot;     /* command_call.c and guests.c count */
 	struct times times; /* likewise */
 	struct limit_hits *hits, own_hits;
+	uint8_t shard_of_slot[SLOTS_MAX]; /* a table, for a division takes some 25 cycles */
 };
 
 /* ---- step.c ---- */
@@ -74,9 +75,18 @@ struct shard {
  * client_result(), ceilings to the control thread. Not re-entrant: client_result() must not
  * step the engine. */
 void shard_step(struct shard *s, const struct event *ev);
+
+/* Fill shard_of_slot[], once `cfg` is set. */
+static inline void shard_map_slots(struct shard *s)
+{
+	for (unsigned slot = 0; slot < SLOTS_MAX; slot++)
+		s->shard_of_slot[slot] = (uint8_t)(slot % s->cfg.threads);
+}
+
+/* As shard_of_key(). */
 static inline unsigned shard_of_hash(const struct shard *s, uint64_t hash)
 {
-	return shard_of_key(hash, s->cfg.engine.slots, s->cfg.threads);
+	return s->shard_of_slot[hash_slot(hash, s->cfg.engine.slots)];
 }
 
 /* What people are told of a node's status: a replica is active once all its slots have a copy. */
