@@ -37,7 +37,7 @@ struct ring {
 	bool listed; /* in mailbox.touched */
 	/* The receiver's own. */
 	_Alignas(LINE_BYTES) uint64_t head_next; /* end of what was taken; `head` follows */
-	uint64_t mark;                           /* how far mailbox_next() may go */
+	uint64_t mark;                           /* how far mailbox_take() may go */
 	uint64_t prefetched;
 	/* Immutable. Both read it for each record, so no line that either writes may hold it. */
 	_Alignas(LINE_BYTES) uint8_t *data;
@@ -59,8 +59,9 @@ struct mailbox {
 	uint64_t overflowed;
 	/* Receiver. */
 	struct turns turns;
-	unsigned turn;     /* the sender behind the one that was read last */
-	struct ring *lent; /* the ring of the records given out last */
+	unsigned turn; /* the sender behind the one that was read last */
+	unsigned lent_n;
+	struct ring *lent[THREADS_TOTAL_MAX]; /* the rings of the records given out last */
 };
 
 struct mailbox_mesh {
@@ -278,14 +279,12 @@ void mailbox_publish(struct mailbox *m, void (*wake)(void *arg, unsigned thread)
 /* Give the room of taken records back; in large steps, for each costs the sender a cache miss. */
 static void give_back(struct mailbox *m)
 {
-	struct ring *r = m->lent;
-
-	if (r == NULL)
-		return;
-	m->lent = NULL;
-	uint64_t given = atomic_load_explicit(&r->head, memory_order_relaxed);
-	if (r->head_next == r->mark || r->head_next - given >= m->mesh->ring_bytes / 4)
-		atomic_store_explicit(&r->head, r->head_next, memory_order_release);
+	while (m->lent_n > 0) {
+		struct ring *r = m->lent[--m->lent_n];
+		uint64_t given = atomic_load_explicit(&r->head, memory_order_relaxed);
+		if (r->head_next == r->mark || r->head_next - given >= m->mesh->ring_bytes / 4)
+			atomic_store_explicit(&r->head, r->head_next, memory_order_release);
+	}
 }
 
 void mailbox_collect(struct mailbox *m)
@@ -340,25 +339,25 @@ static void prefetch_records(const struct mailbox_mesh *mesh, struct ring *r)
 	r->prefetched = at;
 }
 
-unsigned mailbox_take(struct mailbox *m, unsigned most, unsigned *ret_from, struct mail_view *ret)
+unsigned mailbox_take(struct mailbox *m, unsigned most, struct mail_view *ret)
 {
 	struct turns *t = &m->turns;
+	unsigned n = 0;
 
 	give_back(m);
-	if (t->n == 0)
-		return 0;
-	unsigned from = t->from[t->at], n = 0;
-	struct ring *r = ring_of(m->mesh, from, m->self);
-	prefetch_records(m->mesh, r);
-	for (; n < most && r->head_next != r->mark; n++) {
-		const struct record *rec = read_record(m->mesh, r, &r->head_next);
-		ret[n] =
-			(struct mail_view){.body = rec + 1, .bytes = rec->bytes, .type = rec->type};
+	/* Each sender comes once: it fills the batch, or leaves the turns. */
+	while (n < most && t->n > 0) {
+		uint8_t from = t->from[t->at];
+		struct ring *r = ring_of(m->mesh, from, m->self);
+		prefetch_records(m->mesh, r);
+		for (; n < most && r->head_next != r->mark; n++) {
+			const struct record *rec = read_record(m->mesh, r, &r->head_next);
+			ret[n] = (struct mail_view){rec + 1, rec->bytes, rec->type, from};
+		}
+		turn_over(t, r->head_next == r->mark);
+		m->turn = from + 1U;
+		m->lent[m->lent_n++] = r;
 	}
-	turn_over(t, r->head_next == r->mark);
-	m->turn = from + 1;
-	m->lent = r;
-	*ret_from = from;
 	return n;
 }
 
@@ -366,8 +365,9 @@ const void *mailbox_next(
 	struct mailbox *m, unsigned *ret_from, uint16_t *ret_type, size_t *ret_bytes)
 {
 	struct mail_view one;
-	if (mailbox_take(m, 1, ret_from, &one) == 0)
+	if (mailbox_take(m, 1, &one) == 0)
 		return NULL;
+	*ret_from = one.from;
 	*ret_type = one.type;
 	*ret_bytes = one.bytes;
 	return one.body;

@@ -46,16 +46,18 @@ struct mail_view {
 	const void *body;
 	uint32_t bytes;
 	uint16_t type;
+	uint8_t from;
 };
 
-/* Note how far each inbound ring reaches now: mailbox_next() goes no further. */
+/* Note how far each inbound ring reaches now: the next two go no further. */
 void mailbox_collect(struct mailbox *m);
 /* Next record up to the mark, round robin over senders; NULL: no more. Valid until the next call.
  */
 const void *mailbox_next(
 	struct mailbox *m, unsigned *ret_from, uint16_t *ret_type, size_t *ret_bytes);
-/* The same for up to @most records of the sender whose turn it is. Returns how many; 0: no more. */
-unsigned mailbox_take(struct mailbox *m, unsigned most, unsigned *ret_from, struct mail_view *ret);
+/* The same for up to @most records: all of the sender whose turn it is, then of the next one.
+ * Returns how many; 0: no more. */
+unsigned mailbox_take(struct mailbox *m, unsigned most, struct mail_view *ret);
 bool mailbox_has_mail(const struct mailbox *m);
 /* Announce sleep; false: mail came in between, stay awake (the announcement is withdrawn). */
 bool mailbox_sleep(struct mailbox *m);

@@ -216,15 +216,15 @@ static void deliver(struct shard *s, unsigned from, uint16_t type, const void *b
 static void read_mail(struct shard *s)
 {
 	struct mail_view mail[MAILS_AHEAD_MAX];
-	unsigned from, n;
+	unsigned n;
 
 	for (unsigned done = 0; done < MAILS_PER_LOOP; done += n) {
-		n = mailbox_take(s->mail, MAILS_AHEAD_MAX, &from, mail);
+		n = mailbox_take(s->mail, MAILS_AHEAD_MAX, mail);
 		if (n == 0)
 			break;
 		op_mail_ahead(s, mail, n);
 		for (unsigned i = 0; i < n; i++)
-			deliver(s, from, mail[i].type, mail[i].body, mail[i].bytes);
+			deliver(s, mail[i].from, mail[i].type, mail[i].body, mail[i].bytes);
 	}
 }
 

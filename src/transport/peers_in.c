@@ -71,7 +71,7 @@ static size_t pass_on_foreign(struct shard *s, const struct inbound *f)
 
 /* Read on until MSGS_AHEAD messages for this shard are in @ret, and ask for the cache lines that
  * they will touch: the engine's tables are far larger than the caches, and several misses take the
- * time of one. Returns how many there are. */
+ * time of one. Returns how many there are. Messages for other shards are passed on meanwhile. */
 static unsigned look_ahead(struct shard *s, struct inbound *f, struct msg_in *ret)
 {
 	uint64_t hashes[MSGS_AHEAD];

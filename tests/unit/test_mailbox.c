@@ -97,11 +97,11 @@ static void test_mailbox_takes_turns_and_may_write_to_itself(void **state)
 	mailbox_mesh_free(mesh);
 }
 
-/* A batch has one sender and ends at the mark, also where the ring begins anew. */
+/* The next sender fills a batch up, also where the rings begin anew. */
 static void test_mailbox_gives_batches_in_turn(void **state)
 {
 	(void)state;
-	unsigned wakes = 0, from;
+	unsigned wakes = 0;
 	struct mail_view mail[2];
 	struct mailbox_mesh *mesh = mailbox_mesh_new(3, RING);
 	struct mailbox *a = mailbox_of(mesh, 0), *b = mailbox_of(mesh, 1), *c = mailbox_of(mesh, 2);
@@ -112,19 +112,36 @@ static void test_mailbox_gives_batches_in_turn(void **state)
 		}
 		mailbox_publish(a, no_wake, &wakes);
 		mailbox_publish(b, no_wake, &wakes);
-		assert_int_equal(mailbox_take(c, 2, &from, mail), 0); /* not collected yet */
+		assert_int_equal(mailbox_take(c, 2, mail), 0); /* not collected yet */
 		mailbox_collect(c);
-		for (unsigned turn = 0; turn < 4; turn++) {
-			unsigned first = turn < 2 ? 0 : 2, n = turn < 2 ? 2 : 1;
-			assert_int_equal(mailbox_take(c, 2, &from, mail), n);
-			assert_int_equal(from, turn % 2);
-			for (unsigned i = 0; i < n; i++) {
-				assert_int_equal(mail[i].type, first + i);
-				assert_int_equal(mail[i].bytes, 1000);
-				assert_int_equal(((const uint8_t *)mail[i].body)[999], first + i);
-			}
+		static const uint8_t from[] = {0, 0, 1, 1, 0, 1}, type[] = {0, 1, 0, 1, 2, 2};
+		for (unsigned i = 0; i < sizeof from; i++) {
+			if (i % 2 == 0)
+				assert_int_equal(mailbox_take(c, 2, mail), 2);
+			assert_int_equal(mail[i % 2].from, from[i]);
+			assert_int_equal(mail[i % 2].type, type[i]);
+			assert_int_equal(mail[i % 2].bytes, 1000);
+			assert_int_equal(((const uint8_t *)mail[i % 2].body)[999], type[i]);
 		}
 		expect_nothing(c);
+	}
+	mailbox_mesh_free(mesh);
+}
+
+static void test_mailbox_each_sender_of_a_batch_gets_its_room_back(void **state)
+{
+	(void)state;
+	unsigned wakes = 0;
+	struct mail_view mail[2];
+	struct mailbox_mesh *mesh = mailbox_mesh_new(3, RING);
+	for (unsigned round = 0; round < 2 * RING / 1000; round++) {
+		for (unsigned from = 0; from < 2; from++) {
+			(void)mailbox_put(mailbox_of(mesh, from), 2, 1, 1000);
+			assert_false(mailbox_crowded(mailbox_of(mesh, from), 2));
+			mailbox_publish(mailbox_of(mesh, from), no_wake, &wakes);
+		}
+		mailbox_collect(mailbox_of(mesh, 2));
+		assert_int_equal(mailbox_take(mailbox_of(mesh, 2), 2, mail), 2);
 	}
 	mailbox_mesh_free(mesh);
 }
@@ -133,7 +150,7 @@ static void test_mailbox_sender_does_not_overwrite_a_batch_in_use(void **state)
 {
 	(void)state;
 	enum { BATCH = 8, BYTES = RING / 16 };
-	unsigned wakes = 0, from;
+	unsigned wakes = 0;
 	struct mail_view mail[BATCH];
 	struct mailbox_mesh *mesh = mailbox_mesh_new(2, RING);
 	struct mailbox *a = mailbox_of(mesh, 0), *b = mailbox_of(mesh, 1);
@@ -141,7 +158,7 @@ static void test_mailbox_sender_does_not_overwrite_a_batch_in_use(void **state)
 		memset(mailbox_put(a, 1, 1, BYTES), 'a', BYTES);
 	mailbox_publish(a, no_wake, &wakes);
 	mailbox_collect(b);
-	assert_int_equal(mailbox_take(b, BATCH, &from, mail), BATCH);
+	assert_int_equal(mailbox_take(b, BATCH, mail), BATCH);
 	while (!mailbox_crowded(a, 1))
 		memset(mailbox_put(a, 1, 1, BYTES), 'b', BYTES);
 	for (unsigned i = 0; i < BATCH; i++)
@@ -560,6 +577,7 @@ int main(void)
 		cmocka_unit_test(test_mailbox_shows_on_publish_reads_on_collect),
 		cmocka_unit_test(test_mailbox_takes_turns_and_may_write_to_itself),
 		cmocka_unit_test(test_mailbox_gives_batches_in_turn),
+		cmocka_unit_test(test_mailbox_each_sender_of_a_batch_gets_its_room_back),
 		cmocka_unit_test(test_mailbox_sender_does_not_overwrite_a_batch_in_use),
 		cmocka_unit_test(test_mailbox_wakes_a_sleeper_once),
 		cmocka_unit_test(test_mailbox_full_ring_overflows_in_order),
