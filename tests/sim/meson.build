@@ -72,7 +72,7 @@ subdir('unit')
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
 place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
-    'place/main.c', 'place/names.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
+    'place/names.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
     'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
     'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
@@ -87,7 +87,7 @@ small_limits = custom_target('small_limits', output: 'small_limits.h',
 small_args = ['-ULOCKER_DEBUG_CHECKS', '-iquote', small_headers, '-include', 'tests/sim/small_limits.h']
 small_first_lib = static_library('small_first', first_sources, small_limits, c_args: first_args + small_args,
     override_options: first_options, include_directories: inc)
-place = executable('place', place_sources, sim_commit, small_limits, broken_sources, wire_sources, base_sources, hash_source,
+place = executable('place', 'place/main.c', place_sources, sim_commit, small_limits, broken_sources, wire_sources, base_sources, hash_source,
     c_args: broken_args + ['-DSIM_SMALL_WORLD'] + small_args, link_with: small_first_lib,
     override_options: ['b_sanitize=none', 'optimization=2'],
     dependencies: [xxhash], include_directories: inc)
@@ -110,6 +110,25 @@ test('placements', find_program('python3'), args: ['-B', files('long/test_placem
     depends: place, suite: 'place', timeout: 600)
 test('place_faults', find_program('python3'), args: ['-B', files('place/test_faults.py')], env: {'PLACE': place.full_path()},
     depends: place, suite: 'place', timeout: 600)
+# Scripts that are changed at random. Only the files with rules tell which branches they take, for that is slow.
+traced = []
+untraced = place_sources + wire_sources + base_sources + hash_source
+foreach i : range(broken_names.length())
+    if broken_names[i].split('/')[1] in ['engine.c', 'memory', 'outbox', 'table']
+        untraced += broken_sources[i]
+    else
+        traced += broken_sources[i]
+    endif
+endforeach
+traced_lib = static_library('traced', small_limits, traced,
+    c_args: broken_args + small_args + ['-fsanitize-coverage=trace-pc'],
+    override_options: ['b_sanitize=none', 'b_lto=false', 'optimization=1'], include_directories: inc)
+breed = executable('breed', 'breed/coverage.c', 'breed/main.c', 'breed/mutate.c', 'breed/specimen.c', small_limits,
+    objects: place.extract_objects(untraced),
+    c_args: broken_args + ['-DSIM_SMALL_WORLD'] + small_args, link_with: [traced_lib, small_first_lib],
+    override_options: ['b_sanitize=none', 'optimization=3'], dependencies: [xxhash], include_directories: inc)
+test('breed', find_program('python3'), args: ['-B', files('breed/test_breed.py')], env: {'BREED': breed.full_path()},
+    depends: breed, suite: 'place', timeout: 600)
 # The records of the searches that take hours.
 test('sittings', find_program('python3'), args: ['-B', files('long/test_sittings.py')], suite: 'sim')
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.

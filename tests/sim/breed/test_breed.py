@@ -1,0 +1,39 @@
+"""breed finds a broken rule, and blames none without cause. BREED names the program."""
+import os
+import subprocess
+import unittest
+
+
+def breed(*words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([os.environ["BREED"], *words], capture_output=True, text=True, check=False)
+
+
+class Breed(unittest.TestCase):
+    def test_only_the_rule_that_is_missed_is_named(self) -> None:
+        done = breed("--runs", "500", "copy-old", "alone-of-many", "gate-off")  # no replica, no change of the members
+        self.assertEqual(done.returncode, 2, done.stderr)
+        head, script, faults, _ = done.stdout.splitlines()
+        self.assertRegex(head, "^alone-of-many, in the cluster of same-value")
+        self.assertIn("ACTS{{0}}", script, "the lock at the end of each run shows it, so no act is left")
+        self.assertEqual(faults, "  --faults 'none'")
+
+    def test_same_seed_makes_the_same_runs(self) -> None:
+        first, again, other = (breed("--runs", "300", "--seed", seed) for seed in "112")
+        self.assertEqual(first.returncode, 0, first.stdout)
+        self.assertEqual(first.stdout, again.stdout)
+        self.assertNotEqual(first.stdout, other.stdout)
+
+    def test_failure_without_a_broken_rule_is_printed(self) -> None:
+        done = breed("--runs", "2000", "--depth", "0", "--liveness")  # some scripts ask for the impossible
+        self.assertEqual(done.returncode, 2)
+        self.assertRegex(done.stdout, "^no rule broken")
+
+    def test_wrong_usage_is_named(self) -> None:
+        for words in ["--masters", "6"], ["--runs", "1e3"], ["--scenario", "nothing"], ["no-rule"]:
+            done = breed(*words)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(words[-1], done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
