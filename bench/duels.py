@@ -5,13 +5,14 @@ import contextlib
 import dataclasses
 import functools
 import importlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import alternate
 
 contenders: Any = importlib.import_module("contenders")  # has no types
 OPPONENTS = {"locker1": ("floor1", "newredis1", "valkey1"), "locker3": ("floor3",)}
+SEPARATE = {"locker3": "three separate lockers", "floor3": "three separate servers without work"}
 SECONDS_MAX = 2.0  # of a side in a round: forty turns
 THREADS_DEPTH = 16
 
@@ -33,19 +34,25 @@ class Duel:
         self.rounds.append(alternate.measure([self.ours, self.theirs][::order], self.load)[::order])
 
 
-def twice(side: alternate.Side) -> Any:
-    """Two servers that exchange nothing: what a second busy thread costs on this machine by itself."""
+def separate(start: Callable[[], Any], count: int) -> Any:
+    """Servers that exchange nothing: what more threads or nodes cost on this machine by themselves."""
+    started = []
     with contextlib.ExitStack() as on_failure:
-        first = side.start()
-        on_failure.callback(alternate.servers.stop, first)
-        both = first + side.start()
+        for _ in range(count):
+            one = start()
+            on_failure.callback(alternate.servers.stop, one)
+            started += one
         on_failure.pop_all()
-    return both
+    return started
 
 
 def plan(taking_part: Sequence[Any], seconds: float, server_cores: str, load_cores: str) -> Iterator[Duel]:
     def side(c: Any) -> alternate.Side:
         return alternate.Side(c.title, functools.partial(c.start, c.size, server_cores))
+
+    def without_messages(c: Any) -> alternate.Side:
+        one = functools.partial(c.start, 1, server_cores)
+        return alternate.Side(SEPARATE[c.name], functools.partial(separate, one, c.size))
 
     def load(c: Any, depth: int, cores: str) -> alternate.Load:
         return alternate.Load(c.workload, contenders.CONNECTIONS[c.group], depth, min(seconds, SECONDS_MAX), cores)
@@ -54,11 +61,13 @@ def plan(taking_part: Sequence[Any], seconds: float, server_cores: str, load_cor
         for theirs in (c for c in taking_part if c.name in OPPONENTS.get(ours.name, ())):
             for depth in contenders.DEPTHS[ours.group]:
                 yield Duel(ours.group, side(ours), side(theirs), load(ours, depth, load_cores))
+                for c in (c for c in (ours, theirs) if c.name in SEPARATE):
+                    yield Duel(ours.group, without_messages(c), side(theirs), load(ours, depth, load_cores))
         if ours.name == "locker1":
             shared = f"{server_cores},{load_cores}"  # two threads on one core would pass no cache lines
             two, one = (alternate.Side(name, functools.partial(ours.start, 1, shared, threads=threads))
                         for name, threads in (("locker with two threads", 2), ("locker with one thread", 1)))
-            apart = alternate.Side("two separate lockers of one thread", functools.partial(twice, one))
+            apart = alternate.Side("two separate lockers of one thread", functools.partial(separate, one.start, 2))
             for more in two, apart:
                 yield Duel(ours.group, more, one, load(ours, THREADS_DEPTH, shared))
 

@@ -193,6 +193,15 @@ class Turns(unittest.TestCase):
             "| locker with two threads | locker with one thread | 16 | 0,1 | 1.250 (1.250 to 1.250) |"])
         self.assertEqual(duels.table(planned, "three"), [])
 
+    def test_separate_servers_form_no_cluster(self) -> None:
+        with mock.patch.object(sys, "path", [BENCH, *sys.path]):
+            duels = importlib.import_module("duels")
+        taking_part = [mock.Mock(group="three", size=3, start=lambda size, _, n=name: [(n, size)]) for name in "lf"]
+        taking_part[0].name, taking_part[1].name = "locker3", "floor3"
+        planned = [duel for duel in duels.plan(taking_part, 1, "0", "1") if duel.load.pipeline == 1]
+        self.assertEqual([duel.ours.start() for duel in planned], [[("l", 3)], [("l", 1)] * 3, [("f", 1)] * 3])
+        self.assertEqual([duel.theirs.start() for duel in planned], [[("f", 3)]] * 3)
+
     def test_one_stall_does_not_decide_the_ratio_of_the_p99(self) -> None:
         with mock.patch.object(sys, "path", [BENCH, *sys.path]):
             contenders, tails = map(importlib.import_module, ("contenders", "tails"))
