@@ -166,7 +166,7 @@ void specimen_shrink(struct specimen *sp, bool (*shows)(const struct specimen *s
 		else
 			specimen_drop_act(&less, i - sp->plan.n);
 		i++;
-		if (shows(&less)) {
+		if (specimen_is_fair(&less) && shows(&less)) {
 			*sp = less;
 			i = 0;
 		}

@@ -23,6 +23,10 @@ class Breed(unittest.TestCase):
         self.assertEqual(first.stdout, again.stdout)
         self.assertNotEqual(first.stdout, other.stdout)
 
+    def test_only_scripts_that_reach_new_code_are_kept(self) -> None:
+        few, more = (int(breed("--runs", runs).stdout.split()[2]) for runs in ("200", "600"))
+        self.assertIn(more - few, range(1, 300))
+
     def test_failure_without_a_broken_rule_is_printed(self) -> None:
         done = breed("--runs", "2000", "--depth", "0", "--liveness")  # some scripts ask for the impossible
         self.assertEqual(done.returncode, 2)
