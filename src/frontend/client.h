@@ -114,6 +114,7 @@ struct client_conn {
 	struct list in_sweep;  /* clients.sweep */
 	uint64_t probed_mclk;  /* presence.c has its machine probed since then; 0: not */
 	struct link *link;
+	uint8_t awaited_key; /* presence.c: part of the hash of the key that it waited for last */
 	enum block blocked;
 	bool resp3;
 	bool closing;   /* the env was told; nothing is written any more */
@@ -227,6 +228,7 @@ struct clients {
 	struct list sweep; /* presence.c: all connections, the next one to be looked at first */
 	uint64_t sweep_mclk;
 	uint32_t sweep_left, probed;
+	bool had_dead_waiter[UINT8_MAX + 1]; /* by awaited_key; until the sweep is over */
 	uint32_t n_conns;
 	struct list reserved;          /* admission.c has these four */
 	uint32_t n_reserved, n_placed; /* n_placed: where the node does not count */

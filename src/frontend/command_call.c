@@ -321,6 +321,8 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 		return RUN_CROWDED;
 	if (waits && !calls_available(rq->c, rq->c->calls_max / WAITS_SPARE))
 		return fail_in_flight(rq);
+	if (waits)
+		conn->awaited_key = (uint8_t)key_hash;
 	if (options.async)
 		return op_start_async(rq, ev, options, shard);
 	if (waits && conn->waits == WAITS_MAX) {

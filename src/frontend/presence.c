@@ -8,7 +8,10 @@
  * which spares a client that has taken up the same lock elsewhere by its value.
  *
  * A waiter is a suspect after more than two seconds of silence. One whose machine died just before
- * its turn keeps the lock for its lease, as a holder that dies does. */
+ * its turn keeps the lock for its lease, as a holder that dies does.
+ *
+ * A grant and its ABORT cost two round trips. So the first dead waiter of a key starts a sweep that
+ * closes the others. Silent waiters of other keys hold up nobody, and may still come back. */
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -43,6 +46,35 @@ static void probe(struct shard *s, struct client_conn *conn, bool on)
 	s->env->ops->probe(s->env, conn->link, on);
 }
 
+static uint64_t silent_ns(struct shard *s, const struct client_conn *conn)
+{
+	uint64_t ns = s->now.mclk - conn->heard_mclk;
+	if (ns < ALIVE_MS * MS)
+		return ns;
+	uint64_t link_ns = s->env->ops->silent_ns(s->env, conn->link);
+	return link_ns < ns ? link_ns : ns;
+}
+
+/* @conn is being probed. True: it has been closed. */
+static bool close_if_gone(struct shard *s, struct client_conn *conn, uint64_t silent)
+{
+	if (silent < GONE_MS * MS || s->now.mclk - conn->probed_mclk < ALIVE_MS * MS)
+		return false;
+	log_info("client %s: nothing heard of its machine for %.1f s, closed", conn->link->addr,
+		(double)silent / 1e9);
+	client_drop(s, conn, false);
+	return true;
+}
+
+static void look_at(struct shard *s, struct client_conn *conn)
+{
+	bool waits = conn->waits > 0 || !list_empty(&conn->in_line);
+	bool probes = waits && s->now.mclk - conn->heard_mclk >= PROBED_MS * MS;
+	probe(s, conn, probes);
+	if (probes && s->clients->had_dead_waiter[conn->awaited_key] && !conn->link->unheard)
+		(void)close_if_gone(s, conn, silent_ns(s, conn));
+}
+
 static bool has_to_sweep(const struct clients *c)
 {
 	return c->calls_used > 0 || c->probed > 0;
@@ -63,12 +95,13 @@ static void sweep(struct shard *s)
 			container_of(c->sweep.next, struct client_conn, in_sweep);
 		list_move_tail(&c->sweep, &conn->in_sweep);
 		c->sweep_left--;
-		bool waits = conn->waits > 0 || !list_empty(&conn->in_line);
 		if (!conn->closing)
-			probe(s, conn, waits && now - conn->heard_mclk >= PROBED_MS * MS);
+			look_at(s, conn);
 	}
 	if (list_empty(&c->sweep))
 		c->sweep_left = 0;
+	if (c->sweep_left == 0)
+		memset(c->had_dead_waiter, 0, sizeof c->had_dead_waiter);
 }
 
 void presence_leave(struct clients *c, struct client_conn *conn)
@@ -78,15 +111,6 @@ void presence_leave(struct clients *c, struct client_conn *conn)
 }
 
 /* ---- grants ---- */
-
-static uint64_t silent_ns(struct shard *s, const struct client_conn *conn)
-{
-	uint64_t ns = s->now.mclk - conn->heard_mclk;
-	if (ns < ALIVE_MS * MS)
-		return ns;
-	uint64_t link_ns = s->env->ops->silent_ns(s->env, conn->link);
-	return link_ns < ns ? link_ns : ns;
-}
 
 bool presence_doubted(const struct shard *s, const struct client_conn *conn)
 {
@@ -125,11 +149,10 @@ static void settle(struct shard *s, struct held *h)
 	uint64_t silent = silent_ns(s, conn);
 	if (silent >= ALIVE_MS * MS && !conn->link->unheard) {
 		probe(s, conn, true);
-		if (silent < GONE_MS * MS || s->now.mclk - conn->probed_mclk < ALIVE_MS * MS)
-			return;
-		log_info("client %s: nothing heard of its machine for %.1f s, closed",
-			conn->link->addr, (double)silent / 1e9);
-		client_drop(s, conn, false);
+		if (close_if_gone(s, conn, silent)) {
+			s->clients->had_dead_waiter[conn->awaited_key] = true;
+			s->clients->sweep_left = s->clients->n_conns;
+		}
 		return;
 	}
 	struct result r = h->result;

@@ -96,7 +96,7 @@ class Vanished(Case):
         cluster.start()
         with cluster[2].client() as holder, cluster[2].client(timeout=100) as living:
             self.assertIsInstance(holder.cmd("LOCK", "k", "holder", 60000), list)
-            gone = [cluster[1].client() for _ in range(5)]
+            gone = [cluster[1].client() for _ in range(50)]
             for client in gone:
                 client.send("LOCK", "k", "gone", 60000, "WAIT", 600000)
             cluster[1].wait_waiters(len(gone))
@@ -108,7 +108,10 @@ class Vanished(Case):
             self.assertIsInstance(holder.cmd("RELEASE", "k", "holder"), list)
             began = time.monotonic()
             self.assertIn(b"token", as_map(living.read()))
-            # Each of the five would have had it for a minute.
+            # It may have overtaken them while the first one was only a suspect.
+            self.assertIsInstance(living.cmd("RELEASE", "k", "living"), list)
+            self.assertIn(b"token", as_map(living.cmd("LOCK", "k", "again", 60000, "WAIT", 600000)))
+            # Each of them would have had it for a minute.
             self.assertLess(time.monotonic() - began, 40)
             for client in gone:
                 client.sock.setblocking(False)
@@ -116,6 +119,9 @@ class Vanished(Case):
                     client.read()
                 client.close()
             cluster.heal()
+        with cluster[1].client() as client:
+            granted = as_map(client.cmd("STATS"))[b"granted"]
+        self.assertLess(granted, len(gone) / 2, "each grant to a dead waiter costs the living two round trips")
         cluster.close()
 
 

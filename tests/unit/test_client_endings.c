@@ -251,6 +251,44 @@ static void test_ending_dead_waiter_gets_nothing(void **state)
 	}
 }
 
+static struct wire *silent_waiter(const char *key, uint64_t silent_ms)
+{
+	struct wire *x = dial(0);
+	say(x, with("LOCK $ v 100 WAIT 100000", key));
+	x->silent_ns = silent_ms * 1000000;
+	return x;
+}
+
+static void pass_seconds(unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		pass_ms(1000);
+		turns(2);
+	}
+}
+
+/* Danger: each dead waiter holds up the living for a grant and its ABORT. */
+static void test_ending_dead_waiters_of_a_key_leave_together(void **state)
+{
+	struct wire *first;
+	w.sh[0].cfg.max_clients = 4;
+	log_set_level(LOG_ERROR);
+	const char *key = grant_after_silence(&first, 0, 3000);
+	struct wire *dead = silent_waiter(key, 5000), *suspect = silent_waiter(key, 3000);
+	struct wire *elsewhere = silent_waiter("another", 5000);
+	pass_seconds(5);
+	assert_true(dead->open);
+	first->silent_ns = dead->silent_ns;
+	turns(2);
+	assert_false(first->open || dead->open);
+	assert_int_equal(w.cancelled, 2);
+	assert_true(suspect->open && elsewhere->open);
+	/* Nobody holds up this key any more. */
+	suspect->silent_ns = elsewhere->silent_ns;
+	pass_seconds(2);
+	assert_true(suspect->open);
+}
+
 /* Danger: the loop sleeps over each grant that is given to the next of many dead waiters. */
 static void test_ending_new_grant_is_looked_at_before_the_loop_sleeps(void **state)
 {
@@ -523,6 +561,7 @@ int main(void)
 		TEST(test_ending_node_waits_a_bounded_time),
 		TEST(test_ending_slow_reader_is_no_reason_to_stop),
 		TEST(test_ending_runs_all_that_was_kept),
+		TEST(test_ending_dead_waiters_of_a_key_leave_together),
 		TEST(test_ending_silent_waiter_has_time_to_be_heard),
 		TEST(test_ending_kept_input_is_no_sign_of_life),
 		TEST(test_ending_broken_connection_leaves_its_lines),
