@@ -123,7 +123,7 @@ endforeach
 traced_lib = static_library('traced', small_limits, traced,
     c_args: broken_args + small_args + ['-fsanitize-coverage=trace-pc'],
     override_options: ['b_sanitize=none', 'b_lto=false', 'optimization=1'], include_directories: inc)
-breed = executable('breed', 'breed/coverage.c', 'breed/main.c', 'breed/mutate.c', 'breed/specimen.c', small_limits,
+breed = executable('breed', 'breed/coverage.c', 'breed/limits.c', 'breed/main.c', 'breed/mutate.c', 'breed/specimen.c', small_limits,
     objects: place.extract_objects(untraced),
     c_args: broken_args + ['-DSIM_SMALL_WORLD'] + small_args, link_with: [traced_lib, small_first_lib],
     override_options: ['b_sanitize=none', 'optimization=3'], dependencies: [xxhash], include_directories: inc)

@@ -22,15 +22,34 @@ bool specimen_takes(const struct act *a);
 bool specimen_takes_fault(struct placed f);
 /* False if the script does what the checks take to be impossible. */
 bool specimen_is_fair(const struct specimen *sp);
+unsigned specimen_count(const struct specimen *sp, enum deed what);
 void specimen_drop_act(struct specimen *sp, unsigned index);
 void specimen_drop_fault(struct specimen *sp, unsigned index);
 enum verdict_of_run specimen_run(const struct specimen *sp);
+/* Print the events of a run that fails. */
+void specimen_trace(const struct specimen *sp);
 /* True if its script passes as each one of place/scenarios.c has to. */
 bool specimen_bears_single_faults(const struct specimen *sp);
 /* Leave out each act and fault without which @shows stays true. */
 void specimen_shrink(struct specimen *sp, bool (*shows)(const struct specimen *sp));
 /* As a row of place/scenarios.c has it, and the faults as `place` takes them. */
 void specimen_print(const struct specimen *sp);
+
+/* ---- limits.c ---- */
+
+enum { LIMITS_KNOWN = 10 };
+
+extern const struct limit {
+	const char *name;
+	bool (*is_met)(const struct specimen *sp);
+} limits[LIMITS_KNOWN];
+
+/* Placed faults, and those of the script and its cluster. Each link that an act disturbs is one,
+ * and so is the machine of vanished waiters. */
+unsigned count_faults(const struct specimen *sp);
+/* What excuses the last run, in which @sp has lost liveness; NULL: nothing. Shrink @sp first, or an
+ * act that plays no part may excuse it. */
+const struct limit *limit_met(const struct specimen *sp);
 
 /* ---- mutate.c ---- */
 

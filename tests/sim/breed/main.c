@@ -11,7 +11,7 @@ static const char help[] =
 	"usage: breed [OPTION]... [RULE]...\n"
 	"Changes the scripts of `place` at random, places faults in them, and goes on with those "
 	"that\n"
-	"reach new code of the engine. Prints each kind of violation once, with a short script "
+	"reach new code of the engine. Prints violations, each with a short script "
 	"for\n"
 	"place/scenarios.c. With RULEs it looks for a script that fails only if one of them is "
 	"broken.\n"
@@ -19,24 +19,26 @@ static const char help[] =
 	"  --scenario NAME  take the cluster, clocks and network of this one (same-value)\n"
 	"  --masters N      2 to 5 (those of the scenario)\n"
 	"  --depth N        most placed faults in a run, up to 4 (2)\n"
+	"  --single         at most one fault in a run, those of its script included\n"
 	"  --runs N         (100000)\n"
 	"  --seed N         the same program and seed make the same runs (1)\n"
-	"  --liveness       print lost liveness, too; most such scripts ask for the impossible\n"
+	"  --liveness       also print lost liveness that a known limit explains\n"
+	"  --trace          print the events of each script that is printed\n"
 	"\n"
 	"Exit status: 0 nothing printed, 1 wrong usage, 2 a script was printed, 4 crashed.\n";
 
-enum { KEPT_MAX = 1 << 14, KINDS_MAX = 64, KIND_BYTES = 256 };
+enum { KEPT_MAX = 1 << 14, KINDS_MAX = 1024, KIND_BYTES = 256 };
 
 static struct {
 	const char *scenario;
 	unsigned masters, depth, runs, seed;
-	bool liveness;
+	bool single, liveness, trace;
 	char **rules; /* that no script has shown yet */
 	unsigned n_rules;
 } wanted = {.scenario = "same-value", .depth = 2, .runs = 100000, .seed = 1};
 
 static struct specimen kept[KEPT_MAX];
-static unsigned n_kept, runs, stuck, unsafe, printed;
+static unsigned n_kept, runs, stuck, unsafe, printed, excused[LIMITS_KNOWN];
 static char kind[KIND_BYTES]; /* of the violation that is being shrunk */
 static char *suspect;         /* the rule whose script is being shrunk */
 
@@ -91,23 +93,42 @@ static void report(const char *cause, const struct specimen *sp)
 	(void)printf("%s, in the cluster of %s with %u masters: %s\n", cause, wanted.scenario,
 		scenario_masters(run.scenario), violation_text);
 	specimen_print(sp);
+	if (wanted.trace)
+		specimen_trace(sp);
 	(void)fflush(stdout);
 	printed++;
 }
 
+/* True once for each kind of violation with each choice of deeds and faults. */
+static bool is_new(const struct specimen *sp)
+{
+	static uint64_t seen[KINDS_MAX];
+	static unsigned n_seen;
+	uint64_t deeds = 0, faults = 0;
+	for (unsigned i = 0; i < sp->n_acts; i++)
+		deeds |= UINT64_C(1) << sp->acts[i].what;
+	for (unsigned i = 0; i < sp->plan.n; i++)
+		faults |= UINT64_C(1) << sp->plan.f[i].kind;
+	uint64_t print = hash_mix(hash_bytes(bytes_str(kind)), hash_mix(deeds, faults));
+	for (unsigned i = 0; i < n_seen; i++)
+		if (seen[i] == print)
+			return false;
+	if (n_seen < KINDS_MAX)
+		seen[n_seen++] = print;
+	return true;
+}
+
 static void report_violation(const struct specimen *sp)
 {
-	static char kinds[KINDS_MAX][KIND_BYTES];
-	static unsigned n_kinds;
 	kind_of_violation(kind);
-	for (unsigned i = 0; i < n_kinds; i++)
-		if (strcmp(kinds[i], kind) == 0)
-			return;
-	if (n_kinds < KINDS_MAX)
-		memcpy(kinds[n_kinds++], kind, KIND_BYTES);
 	struct specimen shortest = *sp;
 	specimen_shrink(&shortest, shows_kind);
-	report("no rule broken", &shortest);
+	const struct limit *limit =
+		specimen_run(&shortest) == RUN_STUCK ? limit_met(&shortest) : NULL;
+	if (limit != NULL)
+		excused[limit - limits]++;
+	if ((limit == NULL || wanted.liveness) && is_new(&shortest))
+		report(limit != NULL ? limit->name : "no rule broken", &shortest);
 }
 
 /* @sp fails with all rules broken. Halve them until one is left. */
@@ -133,17 +154,6 @@ static void report_rule(const struct specimen *sp)
 	*first = wanted.rules[--wanted.n_rules];
 }
 
-/* True if the last run has failed one of the questions of `place`, which suit a sensible script. */
-static bool has_failed_a_question(void)
-{
-	static const char *const questions[] = {"abstains:", "blocked:", "extend:", "members:",
-		"order:", "refused:", "release:", "waiter:"};
-	for (unsigned i = 0; i < sizeof questions / sizeof *questions; i++)
-		if (strncmp(violation_text, questions[i], strlen(questions[i])) == 0)
-			return true;
-	return false;
-}
-
 static void examine_failure(const struct specimen *sp, enum verdict_of_run verdict)
 {
 	break_only(NULL, 0);
@@ -153,7 +163,7 @@ static void examine_failure(const struct specimen *sp, enum verdict_of_run verdi
 	unsafe += verdict != RUN_STUCK && verdict != RUN_OK;
 	if (verdict == RUN_OK)
 		report_rule(sp);
-	else if (verdict != RUN_STUCK || wanted.liveness || !has_failed_a_question())
+	else
 		report_violation(sp);
 	break_only(wanted.rules, wanted.n_rules);
 	coverage_discard();
@@ -177,6 +187,11 @@ static bool try_out(struct prng *rng, const struct specimen *sp)
 	return true;
 }
 
+static bool is_wanted(const struct specimen *sp)
+{
+	return specimen_is_fair(sp) && (!wanted.single || count_faults(sp) <= 1);
+}
+
 static void search(void)
 {
 	struct prng rng;
@@ -189,9 +204,9 @@ static void search(void)
 		uint64_t age = prng_below(&rng, 1 + prng_below(&rng, n_kept));
 		struct specimen sp = kept[runs % 4 == 0 ? age / 8 : n_kept - 1 - age];
 		mutate_script(&rng, &sp);
-		if (!specimen_is_fair(&sp))
+		if (!is_wanted(&sp))
 			continue;
-		while (try_out(&rng, &sp) && mutate_plan(&rng, &sp, wanted.depth))
+		while (try_out(&rng, &sp) && mutate_plan(&rng, &sp, wanted.depth) && is_wanted(&sp))
 			continue;
 	}
 }
@@ -209,7 +224,8 @@ static void parse(int argc, char **argv)
 {
 	static const struct option names[] = {{"scenario", 1, NULL, 's'}, {"masters", 1, NULL, 'm'},
 		{"depth", 1, NULL, 'd'}, {"runs", 1, NULL, 'r'}, {"seed", 1, NULL, 'S'},
-		{"liveness", 0, NULL, 'l'}, {"help", 0, NULL, 'h'}, {0}};
+		{"liveness", 0, NULL, 'l'}, {"single", 0, NULL, '1'}, {"trace", 0, NULL, 't'},
+		{"help", 0, NULL, 'h'}, {0}};
 	for (int c; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {
 		if (c == 's')
 			wanted.scenario = optarg;
@@ -224,6 +240,10 @@ static void parse(int argc, char **argv)
 			wanted.seed = number_within("--seed takes a number, not ", 0, UINT32_MAX);
 		else if (c == 'l')
 			wanted.liveness = true;
+		else if (c == '1')
+			wanted.single = true;
+		else if (c == 't')
+			wanted.trace = true;
 		else if (c == 'h')
 			exit(fputs(help, stdout) < 0);
 		else
@@ -246,5 +266,8 @@ int main(int argc, char **argv)
 	(void)printf(
 		"%u runs, %u scripts kept, %u runs lost liveness, %u safety; %u scripts printed\n",
 		runs, n_kept, stuck, unsafe, printed);
+	for (unsigned i = 0; i < LIMITS_KNOWN; i++)
+		if (excused[i] > 0)
+			(void)printf("%8u excused: %s\n", excused[i], limits[i].name);
 	return printed > 0 ? 2 : 0;
 }

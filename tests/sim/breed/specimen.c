@@ -7,10 +7,13 @@ static struct scenario scenario;
 static struct traits traits; /* of the written script: the cluster is built for these */
 
 static struct world *world;
+static const struct options traced = {.runs = 1, .trace = true, .trace_lines = UINT32_MAX};
+static bool tracing;
 
 static void operate(struct world *w)
 {
 	world = w;
+	w->opt = tracing ? &traced : w->opt;
 	script_operate(w);
 }
 
@@ -71,7 +74,7 @@ void specimen_drop_fault(struct specimen *sp, unsigned index)
 	memmove(&p->f[index], &p->f[index + 1], (--p->n - index) * sizeof *p->f);
 }
 
-static unsigned count_of(const struct specimen *sp, enum deed what)
+unsigned specimen_count(const struct specimen *sp, enum deed what)
 {
 	unsigned n = 0;
 	for (unsigned i = 0; i < sp->n_acts; i++)
@@ -93,21 +96,22 @@ static bool voids_follow_writes(const struct specimen *sp)
 
 bool specimen_is_fair(const struct specimen *sp)
 {
-	unsigned shortens = count_of(sp, SHORTEN);
-	unsigned writes =
-		shortens + count_of(sp, WRITE) + count_of(sp, UNDO) + count_of(sp, UPDATE);
+	unsigned shortens = specimen_count(sp, SHORTEN);
+	unsigned writes = shortens + specimen_count(sp, WRITE) + specimen_count(sp, UNDO) +
+			  specimen_count(sp, UPDATE);
 	/* The simulator has room for the calls of two repeated VANISH. */
-	if (count_of(sp, VANISH) > 2 || !voids_follow_writes(sp))
+	if (specimen_count(sp, VANISH) > 2 || !voids_follow_writes(sp))
 		return false;
 	/* A client that repeats its lock must still have the value. */
-	if (count_of(sp, REPEAT) > 0 && writes > 0)
+	if (specimen_count(sp, REPEAT) > 0 && writes > 0)
 		return false;
-	/* Of two clients that share a lock, neither may end it early. */
-	if (count_of(sp, INHERIT) > 0 &&
-		(count_of(sp, RELEASE) > 0 || (shortens > 0 && writes > 1)))
+	/* Of two clients that share a lock, neither may end it early. Each holder does so after the
+	 * script, so the first one must not take the lock up again. */
+	unsigned ends = specimen_count(sp, RELEASE) + specimen_count(sp, KEEP);
+	if (specimen_count(sp, INHERIT) > 0 && (ends > 0 || (shortens > 0 && writes > 1)))
 		return false;
 	/* A suspended replica underrates its lag: protocol.md 4. */
-	return !traits.replicas || count_of(sp, SUSPEND) == 0;
+	return !traits.replicas || specimen_count(sp, SUSPEND) == 0;
 }
 
 static uint16_t length_ms(const struct specimen *sp)
@@ -137,6 +141,13 @@ enum verdict_of_run specimen_run(const struct specimen *sp)
 		verdict = check_history();
 	run.start = 0; /* from here on a failed check ends the program */
 	return verdict;
+}
+
+void specimen_trace(const struct specimen *sp)
+{
+	tracing = true;
+	(void)specimen_run(sp);
+	tracing = false;
 }
 
 bool specimen_bears_single_faults(const struct specimen *sp)

@@ -12,7 +12,7 @@ class Breed(unittest.TestCase):
     def test_only_the_rule_that_is_missed_is_named(self) -> None:
         done = breed("--runs", "500", "copy-old", "alone-of-many", "gate-off")  # no replica, no change of the members
         self.assertEqual(done.returncode, 2, done.stderr)
-        head, script, faults, _ = done.stdout.splitlines()
+        head, script, faults, *_ = done.stdout.splitlines()
         self.assertRegex(head, "^alone-of-many, in the cluster of same-value")
         self.assertIn("ACTS{{0}}", script, "the lock at the end of each run shows it, so no act is left")
         self.assertEqual(faults, "  --faults 'none'")
@@ -27,10 +27,17 @@ class Breed(unittest.TestCase):
         few, more = (int(breed("--runs", runs).stdout.split()[2]) for runs in ("200", "600"))
         self.assertIn(more - few, range(1, 300))
 
-    def test_failure_without_a_broken_rule_is_printed(self) -> None:
-        done = breed("--runs", "2000", "--depth", "0", "--liveness")  # some scripts ask for the impossible
-        self.assertEqual(done.returncode, 2)
-        self.assertRegex(done.stdout, "^no rule broken")
+    def test_known_limit_is_counted_and_printed_on_request(self) -> None:
+        words = "--runs", "2000", "--depth", "0", "--single"
+        quiet, told = breed(*words), breed(*words, "--liveness", "--trace")
+        self.assertEqual((quiet.returncode, told.returncode), (0, 2))
+        self.assertIn(" excused: " + told.stdout.split(", in the cluster")[0], quiet.stdout)
+        self.assertRegex(told.stdout, r"(?s)LIVENESS LOST.* answers client")
+
+    def test_lost_liveness_without_an_excuse_is_printed(self) -> None:
+        """Round trips of 22 ms add up to more than 0.2 s. Which seed shows that changes with the engine."""
+        words = "--scenario", "slow-net", "--runs", "1000", "--depth", "0", "--single", "--seed"
+        self.assertTrue(any(breed(*words, str(seed)).stdout.startswith("no rule broken") for seed in range(50)))
 
     def test_wrong_usage_is_named(self) -> None:
         for words in ["--masters", "6"], ["--runs", "1e3"], ["--scenario", "nothing"], ["no-rule"]:
