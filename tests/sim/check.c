@@ -67,14 +67,18 @@ static void check_in_sync(struct world *w, unsigned k, const struct ballot *held
 	}
 }
 
+static bool is_holder(const struct world *w, const struct client *c, unsigned k)
+{
+	return c->belief.token != 0 && c->belief.key == k && !c->belief.passed_on &&
+	       client_believes(w, c);
+}
+
 /* Lemma 1 and H, in each configuration that is in force somewhere. */
 static void check_holders(struct world *w, unsigned k, const struct ballot *held,
 	const bool *refused, const struct force *forces, unsigned n_forces)
 {
 	for (unsigned i = 0; i < w->clients; i++) {
-		const struct client *c = &w->client[i];
-		if (c->belief.token == 0 || c->belief.key != k || c->belief.passed_on ||
-			!client_believes(w, c))
+		if (!is_holder(w, &w->client[i], k))
 			continue;
 		w->sums.leases_judged++;
 		for (unsigned f = 0; f < n_forces; f++)
@@ -186,8 +190,24 @@ static void see_attempt(struct world *w, unsigned k, const struct lease *l)
 		history_attempt(w, k, lease_uid(l), get_u32(lease_value(l).p));
 }
 
+/* No node has an entry of the key, and no client believes in it. */
+static bool is_unused(const struct world *w, unsigned k)
+{
+	for (unsigned id = 1; id <= w->nodes; id++)
+		if (w->node[id].up && lease_of(w, id, k) != NULL)
+			return false;
+	for (unsigned i = 0; i < w->clients; i++)
+		if (is_holder(w, &w->client[i], k))
+			return false;
+	return true;
+}
+
 void check_key(struct world *w, unsigned k)
 {
+	if (is_unused(w, k)) {
+		w->key[k].majority = (struct ballot){0};
+		return;
+	}
 	struct ballot held[NODES_MAX + 1] = {0};
 	bool refused[NODES_MAX + 1] = {0};
 	struct force forces[NODES_MAX];

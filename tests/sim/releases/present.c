@@ -8,6 +8,8 @@ RELEASE_ENTRIES_MATCH(LEASE_UNCONFIRMED, LEASE_IN_DOUBT, LEASE_IN_REPAIR, LEASE_
 
 static const struct lease *entry(const struct engine *e, uint64_t hash)
 {
+	if (e->table.leases.count == 0)
+		return NULL;
 	const struct map_slot *s = map_find(&e->table.leases, hash);
 	return s == NULL ? NULL : lease_at(e, s->value);
 }
