@@ -417,8 +417,8 @@ static bool receive_some(struct hand *h, struct mailbox *m)
 	for (unsigned k = 0; k < 500 && (p = mailbox_next(m, &from, &type, &n)) != NULL; k++) {
 		uint64_t want = h->got[from]++;
 		bool ok = type == from + 1 && n >= 8 && get_u64(p) == want;
-		for (size_t i = 8; ok && i < n; i++)
-			ok = p[i] == (want & 0xff);
+		if (ok && n > 8) /* all further bytes are the same */
+			ok = p[8] == (want & 0xff) && memcmp(p + 8, p + 9, n - 9) == 0;
 		if (!ok)
 			atomic_fetch_add(&h->crew->wrong, 1);
 	}

@@ -76,6 +76,7 @@ struct update {
 
 struct key {
 	char name[8];
+	uint64_t hash;
 	uint64_t top_token;
 	struct ballot released[RELEASED]; /* two coordinators may have made one n: cid tells */
 	unsigned n_released;
@@ -127,9 +128,7 @@ static uint64_t true_ns(uint64_t ns, int rate_ppm)
 
 static const struct lease *live_at(const struct node *n, const struct key *k)
 {
-	struct bytes name = bytes_str(k->name);
-	uint64_t hash = hash_bytes(name);
-	const struct map_slot *s = map_find(&n->engine->table.leases, hash);
+	const struct map_slot *s = map_find(&n->engine->table.leases, k->hash);
 	if (s == NULL)
 		return NULL;
 	const struct lease *l = lease_at(n->engine, s->value);
@@ -159,6 +158,19 @@ static void judge_belief(struct world *w, const struct client *c)
 		violation(w, "a majority is free under a believer", c->token, free);
 }
 
+/* {0, 0}: nothing. */
+static struct ballot held_by_majority(const struct world *w, const struct ballot *held)
+{
+	for (unsigned id = 1; id <= w->n; id++) {
+		unsigned same = 0;
+		for (unsigned o = id; o <= w->n && held[id].n != 0; o++)
+			same += ballot_eq(held[o], held[id]);
+		if (same >= w->n / 2 + 1)
+			return held[id];
+	}
+	return (struct ballot){0};
+}
+
 static void judge(struct world *w)
 {
 	for (unsigned i = 0; i < CLIENTS; i++)
@@ -167,21 +179,16 @@ static void judge(struct world *w)
 	for (unsigned i = 0; i < KEYS; i++) {
 		const struct key *k = &w->key[i];
 		struct ballot held[NODES + 1] = {0};
-		unsigned holders = 0;
 		for (unsigned id = 1; id <= w->n; id++) {
 			const struct lease *l = w->node[id].up ? live_at(&w->node[id], k) : NULL;
 			/* A master in doubt does not hold what it names. */
 			bool holds = l != NULL && lease_is_live(l);
 			held[id] = holds ? lease_uid(l) : (struct ballot){0};
-			holders += holds;
 		}
-		for (unsigned r = 0; holders >= w->n / 2 + 1 && r < k->n_released; r++) {
-			unsigned live = 0;
-			for (unsigned id = 1; id <= w->n; id++)
-				live += ballot_eq(held[id], k->released[r]);
-			if (live >= w->n / 2 + 1)
-				violation(w, "a released lock is back", k->released[r].n, live);
-		}
+		struct ballot most = held_by_majority(w, held);
+		for (unsigned r = 0; most.n != 0 && r < k->n_released; r++)
+			if (ballot_eq(most, k->released[r]))
+				violation(w, "a released lock is back", most.n, most.cid);
 	}
 }
 
@@ -651,8 +658,10 @@ static void build(struct world *w, uint64_t seed)
 	w->dup_ppm = (unsigned)below(w, 200000);
 	w->slow_ppm = (unsigned)below(w, 150000);
 	w->fault_ppm = (unsigned)below(w, 20000);
-	for (unsigned i = 0; i < KEYS; i++)
+	for (unsigned i = 0; i < KEYS; i++) {
 		(void)snprintf(w->key[i].name, sizeof w->key[i].name, "k%u", i);
+		w->key[i].hash = hash_bytes(bytes_str(w->key[i].name));
+	}
 	for (unsigned i = 0; i < CLIENTS; i++)
 		w->client[i].rate_ppm = (int)below(w, 2 * RHO_PPM + 1) - RHO_PPM;
 	for (unsigned id = 1; id <= w->n; id++) {

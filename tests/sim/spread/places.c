@@ -30,13 +30,19 @@ static bool has(const uint8_t masters[KEPT], unsigned n, unsigned node)
 /* The nodes have tokens on a ring; a slot belongs to the three that follow it. */
 static void by_ring(const struct cluster *c, places ret)
 {
+	uint64_t token[NODES_MAX][TOKENS];
+	for (unsigned node = 0; node < NODES_MAX; node++)
+		for (unsigned t = 0; t < TOKENS; t++)
+			token[node][t] = hash_mix(c->seed + node, t);
 	for (unsigned slot = 0; slot < c->slots; slot++) {
 		uint64_t at = UINT64_MAX / c->slots * slot;
 		for (unsigned n = 0; n < KEPT; n++) {
 			uint64_t nearest = UINT64_MAX;
 			for (unsigned node = 0; node < c->nodes; node++) {
-				for (unsigned t = 0; t < TOKENS && !has(ret[slot], n, node); t++) {
-					uint64_t away = hash_mix(c->seed + node, t) - at;
+				if (has(ret[slot], n, node))
+					continue;
+				for (unsigned t = 0; t < TOKENS; t++) {
+					uint64_t away = token[node][t] - at;
 					if (away < nearest) {
 						nearest = away;
 						ret[slot][n] = (uint8_t)node;
