@@ -12,3 +12,4 @@ endif
 test('check_layers', find_program('python3'), args: [files('test_check_layers.py'), meson.project_source_root(), cc.cmd_array()],
     suite: 'build', timeout: 120)
 test('pages', find_program('python3'), args: [files('test_pages.py'), meson.project_source_root()], suite: 'lint')
+test('tidy', find_program('python3'), args: files('test_tidy.py'), suite: 'lint', timeout: 120)
