@@ -202,6 +202,7 @@ unit_tests = [
     ['embed_names', files('test_embed_names.c', 'fake_names.c'), [liblockernode_inside_dep, threads]],
     ['health', files('test_health.c'), [liblockernode_inside_dep, threads]],
     ['good_order', files('test_good_order.c'), [liblockernode_inside_dep, threads]],
+    ['ballot_ids', files('test_ballot_ids.c'), [liblockernode_inside_dep, threads]],
     ['histogram', files('test_histogram.c', '../../bench/histogram.c'), []],
     ['pace', files('test_pace.c', '../../bench/pace.c'), []],
     ['zipf', files('test_zipf.c', '../../bench/zipf.c'), [base_dep, libm]],
