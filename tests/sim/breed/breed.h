@@ -47,6 +47,8 @@ extern const struct limit {
 /* Placed faults, and those of the script and its cluster. Each link that an act disturbs is one,
  * and so is the machine of vanished waiters. */
 unsigned count_faults(const struct specimen *sp);
+/* True if the last run has failed one of the questions of `place`. */
+bool has_failed_a_question(void);
 /* What excuses the last run, in which @sp has lost liveness; NULL: nothing. Shrink @sp first, or an
  * act that plays no part may excuse it. */
 const struct limit *limit_met(const struct specimen *sp);

@@ -11,7 +11,7 @@ static bool has_failed(const char *question)
 	return strncmp(violation_text, question, strlen(question)) == 0;
 }
 
-static bool has_failed_a_question(void)
+bool has_failed_a_question(void)
 {
 	static const char *const questions[] = {"abstains:", "blocked:", "extend:", "members:",
 		"order:", "refused:", "release:", "waiter:"};

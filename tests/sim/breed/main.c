@@ -154,6 +154,7 @@ static void report_rule(const struct specimen *sp)
 	*first = wanted.rules[--wanted.n_rules];
 }
 
+/* A search for rules asks the stricter questions of written scripts, which many others fail. */
 static void examine_failure(const struct specimen *sp, enum verdict_of_run verdict)
 {
 	break_only(NULL, 0);
@@ -163,7 +164,7 @@ static void examine_failure(const struct specimen *sp, enum verdict_of_run verdi
 	unsafe += verdict != RUN_STUCK && verdict != RUN_OK;
 	if (verdict == RUN_OK)
 		report_rule(sp);
-	else
+	else if (wanted.n_rules == 0 || verdict != RUN_STUCK || !has_failed_a_question())
 		report_violation(sp);
 	break_only(wanted.rules, wanted.n_rules);
 	coverage_discard();

@@ -22,6 +22,7 @@ void specimen_build(const struct scenario *s, unsigned masters, bool as_written)
 	static struct schedule hooks;
 	scenario = *s;
 	scenario.varied = !as_written;
+	scenario.keeps = s->keeps && as_written;
 	traits = script_traits(s);
 	if (masters != 0)
 		scenario.masters = (uint8_t)masters;

@@ -17,6 +17,11 @@ class Breed(unittest.TestCase):
         self.assertIn("ACTS{{0}}", script, "the lock at the end of each run shows it, so no act is left")
         self.assertEqual(faults, "  --faults 'none'")
 
+    def test_search_for_a_rule_prints_no_other_lost_liveness(self) -> None:
+        done = breed("--runs", "1000", "--depth", "0", "copy-old")
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.assertNotIn(" 0 runs lost liveness", done.stdout)
+
     def test_same_seed_makes_the_same_runs(self) -> None:
         first, again, other = (breed("--runs", "300", "--seed", seed) for seed in "112")
         self.assertEqual(first.returncode, 0, first.stdout)
