@@ -121,6 +121,10 @@ uint64_t io_silent_ns(int fd)
 	socklen_t len = sizeof info;
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
 		return 0;
+	/* A reader with a closed window gets no keepalives, and window probes come ever more
+	 * seldom. The answer to one of them may be under way. */
+	if (info.tcpi_backoff > 0 && info.tcpi_unacked == 0 && info.tcpi_probes <= 1)
+		return 0;
 	uint32_t ms = info.tcpi_last_ack_recv < info.tcpi_last_data_recv ? info.tcpi_last_ack_recv
 									 : info.tcpi_last_data_recv;
 	return ms * UINT64_C(1000000);

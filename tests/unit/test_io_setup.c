@@ -18,6 +18,32 @@
 
 /* ---- addresses ---- */
 
+/* Danger: a waiter that is slow to read is closed as if its machine were gone. */
+static void test_io_closed_window_is_no_silence(void **state)
+{
+	static const char bytes[1 << 16];
+	struct sockaddr_in in = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t len = sizeof in;
+	int port = socket(AF_INET, SOCK_STREAM, 0), fd = socket(AF_INET, SOCK_STREAM, 0);
+	assert_int_equal(bind(port, (struct sockaddr *)&in, len), 0);
+	assert_int_equal(listen(port, 1), 0);
+	assert_int_equal(getsockname(port, (struct sockaddr *)&in, &len), 0);
+	assert_int_equal(connect(fd, (struct sockaddr *)&in, len), 0);
+	(void)usleep(30000);
+	assert_int_not_equal(io_silent_ns(fd), 0);
+	struct tcp_info info = {0};
+	len = sizeof info;
+	for (unsigned i = 0; i < 1000 && (info.tcpi_backoff == 0 || info.tcpi_unacked > 0); i++) {
+		while (send(fd, bytes, sizeof bytes, MSG_DONTWAIT) > 0)
+			continue;
+		assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len), 0);
+		(void)usleep(30000);
+	}
+	assert_int_equal(io_silent_ns(fd), 0);
+	(void)close(fd);
+	(void)close(port);
+}
+
 static void test_io_listen_names_a_port_in_use(void **state)
 {
 	(void)state;
@@ -277,6 +303,7 @@ static void test_io_new_has_epoll_where_it_may_choose(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_io_closed_window_is_no_silence),
 		cmocka_unit_test(test_io_listen_names_a_port_in_use),
 		cmocka_unit_test(test_io_listen_lets_threads_share_a_port),
 		cmocka_unit_test(test_io_listen_refuses_bad_addresses),
