@@ -114,7 +114,6 @@ struct client_conn {
 	struct list in_sweep;  /* clients.sweep */
 	uint64_t probed_mclk;  /* presence.c has its machine probed since then; 0: not */
 	struct link *link;
-	uint8_t awaited_key; /* presence.c: part of the hash of the key that it waited for last */
 	enum block blocked;
 	bool resp3;
 	bool closing;   /* the env was told; nothing is written any more */
@@ -180,7 +179,11 @@ struct call {
 	uint32_t index, generation;
 	uint32_t slot;
 	uint32_t next_free;
-	uint16_t shard, key_bytes;
+	uint16_t shard;
+	union {
+		uint16_t key_bytes;  /* OBSERVE */
+		uint8_t awaited_key; /* waits or async: a byte of its hash */
+	};
 	uint8_t reply; /* enum reply_kind */
 	bool used, resp3, waits, part;
 	bool away;     /* client_conn.away counts it */
@@ -228,6 +231,7 @@ struct clients {
 	struct list sweep; /* presence.c: all connections, the next one to be looked at first */
 	uint64_t sweep_mclk;
 	uint32_t sweep_left, probed;
+	bool sweeps_dead;                    /* one of the following is true */
 	bool had_dead_waiter[UINT8_MAX + 1]; /* by awaited_key; until the sweep is over */
 	uint32_t n_conns;
 	struct list reserved;          /* admission.c has these four */
@@ -325,6 +329,8 @@ void client_close_when_sent(struct shard *s, struct client_conn *conn);
 void client_settle(struct shard *s, struct client_conn *conn);
 /* Take no more input, finish, close. The second time: close now. */
 void client_finish(struct shard *s, struct client_conn *conn);
+/* A grant under way is taken back: nobody would release it. */
+void call_refuse_wait(struct shard *s, struct call *call);
 /* The node stops, or nobody is there any more to be given something new. */
 static inline bool client_is_ending(const struct shard *s, const struct client_conn *conn)
 {
@@ -348,6 +354,8 @@ bool presence_hold(struct shard *s, struct call *call, const struct result *r);
 void presence_forget(struct call *call);
 /* It has not been heard for so long that its machine may be gone. */
 bool presence_doubted(const struct shard *s, const struct client_conn *conn);
+/* Close the connections of this thread that wait for such a key, if their machines are gone. */
+void presence_sweep_key(struct clients *c, uint8_t awaited_key);
 void presence_leave(struct clients *c, struct client_conn *conn);
 void presence_work(struct shard *s);
 uint64_t presence_wait_ns(const struct shard *s);

@@ -266,6 +266,7 @@ static enum run op_start_async(
 	call->shard = (uint16_t)shard;
 	call->reply = options.reply;
 	call->async = true;
+	call->awaited_key = (uint8_t)ev->op.hash;
 	call->asked_mclk = rq->s->now.mclk;
 	list_move_tail(&conn->in_line, &call->in_conn);
 	conn->lines++;
@@ -321,8 +322,6 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 		return RUN_CROWDED;
 	if (waits && !calls_available(rq->c, rq->c->calls_max / WAITS_SPARE))
 		return fail_in_flight(rq);
-	if (waits)
-		conn->awaited_key = (uint8_t)key_hash;
 	if (options.async)
 		return op_start_async(rq, ev, options, shard);
 	if (waits && conn->waits == WAITS_MAX) {
@@ -365,6 +364,7 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	call->token = options.token;
 	if (waits) {
 		call->waits = true;
+		call->awaited_key = (uint8_t)op->hash;
 		call->asked_mclk = s->now.mclk;
 		conn->waits++;
 	} else if (shard != s->cfg.index) {
@@ -699,6 +699,10 @@ void client_mail(struct shard *s, unsigned from, uint16_t type, const void *body
 		shard_step(s, &ev);
 		break;
 	}
+	case MAIL_DEAD_WAITER:
+		CHECK(bytes == 1);
+		presence_sweep_key(s->clients, *(const uint8_t *)body);
+		break;
 	default:
 		CHECK(!"mail of another file");
 	}

@@ -25,8 +25,7 @@ static bool client_gave_up(const struct shard *s, const struct call *call)
 	       s->now.mclk - call->asked_mclk >= GAVE_UP_MS * MS;
 }
 
-/* A grant under way is taken back: nobody would release it. */
-static void refuse_wait(struct shard *s, struct call *call)
+void call_refuse_wait(struct shard *s, struct call *call)
 {
 	uint64_t tag = call_tag(s, call);
 	unsigned shard = call->shard;
@@ -52,7 +51,7 @@ static void end_wait(struct shard *s, struct client_conn *conn, struct call *cal
 {
 	if (!call->setnodes && !conn->link->unheard) {
 		if (call->reply == REPLY_LOCK && client_gave_up(s, call))
-			refuse_wait(s, call);
+			call_refuse_wait(s, call);
 		else
 			op_end_wait(s, call);
 		return;

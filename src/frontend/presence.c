@@ -55,24 +55,58 @@ static uint64_t silent_ns(struct shard *s, const struct client_conn *conn)
 	return link_ns < ns ? link_ns : ns;
 }
 
-/* @conn is being probed. True: it has been closed. */
-static bool close_if_gone(struct shard *s, struct client_conn *conn, uint64_t silent)
+/* @conn is being probed. */
+static bool is_gone(const struct shard *s, const struct client_conn *conn, uint64_t silent)
 {
-	if (silent < GONE_MS * MS || s->now.mclk - conn->probed_mclk < ALIVE_MS * MS)
-		return false;
+	return silent >= GONE_MS * MS && s->now.mclk - conn->probed_mclk >= ALIVE_MS * MS;
+}
+
+static void close_gone(struct shard *s, struct client_conn *conn, uint64_t silent)
+{
 	log_info("client %s: nothing heard of its machine for %.1f s, closed", conn->link->addr,
 		(double)silent / 1e9);
 	client_drop(s, conn, false);
-	return true;
+}
+
+static bool follows_dead_waiter(const struct clients *c, const struct list *calls)
+{
+	for (const struct list *at = calls->next; at != calls; at = at->next) {
+		const struct call *call = container_of(at, const struct call, in_conn);
+		if ((call->waits || call->async) && !call->setnodes && call->reply == REPLY_LOCK &&
+			c->had_dead_waiter[call->awaited_key])
+			return true;
+	}
+	return false;
 }
 
 static void look_at(struct shard *s, struct client_conn *conn)
 {
+	const struct clients *c = s->clients;
 	bool waits = conn->waits > 0 || !list_empty(&conn->in_line);
 	bool probes = waits && s->now.mclk - conn->heard_mclk >= PROBED_MS * MS;
 	probe(s, conn, probes);
-	if (probes && s->clients->had_dead_waiter[conn->awaited_key] && !conn->link->unheard)
-		(void)close_if_gone(s, conn, silent_ns(s, conn));
+	if (!probes || !c->sweeps_dead || conn->link->unheard)
+		return;
+	uint64_t silent = silent_ns(s, conn);
+	if (is_gone(s, conn, silent) &&
+		(follows_dead_waiter(c, &conn->calls) || follows_dead_waiter(c, &conn->in_line)))
+		close_gone(s, conn, silent);
+}
+
+void presence_sweep_key(struct clients *c, uint8_t awaited_key)
+{
+	if (c->n_conns == 0)
+		return;
+	c->sweeps_dead = c->had_dead_waiter[awaited_key] = true;
+	c->sweep_left = c->n_conns;
+}
+
+static void sweep_all_threads(struct shard *s, uint8_t awaited_key)
+{
+	presence_sweep_key(s->clients, awaited_key);
+	for (unsigned i = 0; i < s->cfg.threads; i++)
+		if (i != s->cfg.index)
+			*(uint8_t *)mailbox_put(s->mail, i, MAIL_DEAD_WAITER, 1) = awaited_key;
 }
 
 static bool has_to_sweep(const struct clients *c)
@@ -100,8 +134,10 @@ static void sweep(struct shard *s)
 	}
 	if (list_empty(&c->sweep))
 		c->sweep_left = 0;
-	if (c->sweep_left == 0)
+	if (c->sweep_left == 0) {
+		c->sweeps_dead = false;
 		memset(c->had_dead_waiter, 0, sizeof c->had_dead_waiter);
+	}
 }
 
 void presence_leave(struct clients *c, struct client_conn *conn)
@@ -149,9 +185,11 @@ static void settle(struct shard *s, struct held *h)
 	uint64_t silent = silent_ns(s, conn);
 	if (silent >= ALIVE_MS * MS && !conn->link->unheard) {
 		probe(s, conn, true);
-		if (close_if_gone(s, conn, silent)) {
-			s->clients->had_dead_waiter[conn->awaited_key] = true;
-			s->clients->sweep_left = s->clients->n_conns;
+		if (is_gone(s, conn, silent)) {
+			sweep_all_threads(s, call->awaited_key);
+			close_gone(s, conn, silent);
+		} else if (conn->killed || s->draining) {
+			call_refuse_wait(s, call);
 		}
 		return;
 	}
@@ -182,10 +220,10 @@ void presence_work(struct shard *s)
 uint64_t presence_wait_ns(const struct shard *s)
 {
 	const struct clients *c = s->clients;
-	if (!list_empty(&c->held))
-		return c->held_is_new ? 0 : LOOK_MS * MS;
 	if (c->sweep_left > 0)
 		return 0;
+	if (!list_empty(&c->held))
+		return c->held_is_new ? 0 : LOOK_MS * MS;
 	if (!has_to_sweep(c))
 		return UINT64_MAX;
 	return c->sweep_mclk > s->now.mclk ? c->sweep_mclk - s->now.mclk : 0;

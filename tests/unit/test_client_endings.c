@@ -251,9 +251,9 @@ static void test_ending_dead_waiter_gets_nothing(void **state)
 	}
 }
 
-static struct wire *silent_waiter(const char *key, uint64_t silent_ms)
+static struct wire *silent_waiter(unsigned thread, const char *key, uint64_t silent_ms)
 {
-	struct wire *x = dial(0);
+	struct wire *x = dial(thread);
 	say(x, with("LOCK $ v 100 WAIT 100000", key));
 	x->silent_ns = silent_ms * 1000000;
 	return x;
@@ -274,8 +274,8 @@ static void test_ending_dead_waiters_of_a_key_leave_together(void **state)
 	w.sh[0].cfg.max_clients = 4;
 	log_set_level(LOG_ERROR);
 	const char *key = grant_after_silence(&first, 0, 3000);
-	struct wire *dead = silent_waiter(key, 5000), *suspect = silent_waiter(key, 3000);
-	struct wire *elsewhere = silent_waiter("another", 5000);
+	struct wire *dead = silent_waiter(0, key, 5000), *suspect = silent_waiter(0, key, 3000);
+	struct wire *elsewhere = silent_waiter(0, "another", 5000);
 	pass_seconds(5);
 	assert_true(dead->open);
 	first->silent_ns = dead->silent_ns;
@@ -287,6 +287,35 @@ static void test_ending_dead_waiters_of_a_key_leave_together(void **state)
 	suspect->silent_ns = elsewhere->silent_ns;
 	pass_seconds(2);
 	assert_true(suspect->open);
+}
+
+/* Danger: the same for each thread, and for each client that waits for several keys. */
+static void test_ending_dead_waiters_leave_wherever_they_are(void **state)
+{
+	struct wire *first, *several = dial(1);
+	log_set_level(LOG_ERROR);
+	const char *key = grant_after_silence(&first, 0, 3000);
+	struct wire *plain = silent_waiter(1, key, 5000);
+	say(several, "HELLO 3");
+	say(several, with("LOCK $ v 100 WAIT 100000 ASYNC", key));
+	say(several, "LOCK another v 100 WAIT 100000 ASYNC");
+	pass_seconds(5);
+	first->silent_ns = several->silent_ns = plain->silent_ns;
+	turns(3);
+	assert_false(plain->open);
+	assert_false(several->open);
+}
+
+/* Danger: the key stays shut for a suspect although the operator has ended its connection. */
+static void test_ending_killed_suspect_gives_its_grant_back(void **state)
+{
+	struct wire *x;
+	(void)grant_after_silence(&x, 0, 2500);
+	say(dial(0), "CLIENT KILL ID 100");
+	turns(3);
+	expect_start(x, "-NOTREADY");
+	assert_int_equal(w.taken, 0);
+	assert_int_equal(w.cancelled, 1);
 }
 
 /* Danger: the loop sleeps over each grant that is given to the next of many dead waiters. */
@@ -562,6 +591,8 @@ int main(void)
 		TEST(test_ending_slow_reader_is_no_reason_to_stop),
 		TEST(test_ending_runs_all_that_was_kept),
 		TEST(test_ending_dead_waiters_of_a_key_leave_together),
+		TEST(test_ending_dead_waiters_leave_wherever_they_are),
+		TEST(test_ending_killed_suspect_gives_its_grant_back),
 		TEST(test_ending_silent_waiter_has_time_to_be_heard),
 		TEST(test_ending_kept_input_is_no_sign_of_life),
 		TEST(test_ending_broken_connection_leaves_its_lines),

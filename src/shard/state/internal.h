@@ -11,11 +11,12 @@
 /* Mail between shards. */
 enum shard_mail {
 	/* frontend/command_call.c */
-	MAIL_OP = 1,   /* an operation for the shard of its key */
-	MAIL_RESULT,   /* its result, home again */
-	MAIL_CANCEL,   /* u64 tag */
-	MAIL_END_WAIT, /* u64 tag: it is to wait no longer */
-	MAIL_TAKEN,    /* u64 tag: the grant has reached its client's thread */
+	MAIL_OP = 1,      /* an operation for the shard of its key */
+	MAIL_RESULT,      /* its result, home again */
+	MAIL_CANCEL,      /* u64 tag */
+	MAIL_END_WAIT,    /* u64 tag: it is to wait no longer */
+	MAIL_TAKEN,       /* u64 tag: the grant has reached its client's thread */
+	MAIL_DEAD_WAITER, /* u8 awaited_key: the machine of one of its waiters is gone */
 	/* frontend/gather.c */
 	MAIL_GATHER,   /* a question to every shard */
 	MAIL_GATHERED, /* one shard's answer */
