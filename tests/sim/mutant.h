@@ -264,11 +264,12 @@ enum mutant {
 			       */
 	MUTANT_FORGOT_FINAL, /* a master that has just started waits for none that has no memory yet
 			      */
-	MUTANT_SYNC_UNMERGED, /* one that does not vote yet reports to those who restart */
-	MUTANT_REPORT_TOLD,   /* a master reports what others have reported to it */
-	MUTANT_LEARN_REVIVES, /* what was released while a slot is learnt comes back */
-	MUTANT_NOTE_LATE,     /* a key that is settled takes a note, which hides it from reports */
-	MUTANT_NOTE_STAYS,    /* the note of an ABORT outlives the promise, and ends a lock */
+	MUTANT_SYNC_UNMERGED,  /* one that does not vote yet reports to those who restart */
+	MUTANT_REPORT_TOLD,    /* a master reports what others have reported to it */
+	MUTANT_LEARN_REVIVES,  /* what was released while a slot is learnt comes back */
+	MUTANT_JOINER_DAWDLES, /* a new master that is needed learns one slot at a time */
+	MUTANT_NOTE_LATE,      /* a key that is settled takes a note, which hides it from reports */
+	MUTANT_NOTE_STAYS,     /* the note of an ABORT outlives the promise, and ends a lock */
 	MUTANT_NOTE_UNWOKEN, /* the queue owner stops voting, and its own waiter goes on waiting for
 				an end */
 	MUTANT_OWN_ACCEPTED, /* a master's own value stays accepted below a reported ballot */

@@ -236,6 +236,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SYNC_UNMERGED] = "sync-unmerged",
 	[MUTANT_REPORT_TOLD] = "report-told",
 	[MUTANT_LEARN_REVIVES] = "learn-revives",
+	[MUTANT_JOINER_DAWDLES] = "joiner-dawdles",
 	[MUTANT_NOTE_LATE] = "note-late",
 	[MUTANT_NOTE_STAYS] = "note-stays",
 	[MUTANT_NOTE_UNWOKEN] = "note-unwoken",

@@ -178,6 +178,31 @@ static void far_masters_learn_many_slots_at_a_time(void **state)
 	fixture_free(f);
 }
 
+/* How many slots a new master has learnt after 30 round trips. */
+static unsigned slots_of_joiner(uint8_t id, bool master_1_dies)
+{
+	struct fixture *f = fixture_new_masters(id, id - 1U, NULL);
+	struct engine_members before = fixture_members(f, 1), m = fixture_next(&before, id, 0);
+	set_ways(f, 40);
+	fixture_config_all(f, &m);
+	fixture_run_ms(f, 800);
+	if (master_1_dies)
+		fixture_crash(f, 1);
+	fixture_run_ms(f, 1600);
+	unsigned slots = fixture_stats(f, id).slots_voting;
+	fixture_free(f);
+	return slots;
+}
+
+/* Danger: no majority votes on the last slot for 64 round trips, and its holders lose their locks.
+ */
+static void new_master_hurries_only_if_it_is_needed(void **state)
+{
+	assert_int_equal(slots_of_joiner(2, false), 64);
+	assert_int_equal(slots_of_joiner(4, true), 64);
+	assert_in_range(slots_of_joiner(4, false), 1, 40);
+}
+
 /* Master 2 takes up other slots than master 1, and needs its reports. Danger: master 1 throws away
  * the slots that it has nearly learnt. */
 static void slot_that_has_come_furthest_keeps_its_place(void **state)
@@ -212,6 +237,7 @@ int main(void)
 		cmocka_unit_test(promises_of_a_dead_coordinator_are_all_verified),
 		cmocka_unit_test(old_promises_hold_up_no_change),
 		cmocka_unit_test(far_masters_learn_many_slots_at_a_time),
+		cmocka_unit_test(new_master_hurries_only_if_it_is_needed),
 		cmocka_unit_test(slot_that_has_come_furthest_keeps_its_place),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

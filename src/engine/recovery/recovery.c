@@ -242,7 +242,7 @@ void recovery_answer(struct engine *e, unsigned from_index, const struct msg *m)
 		finish_report(e, j, from_index);
 	} else {
 		uint64_t took_ns = e->now.slow_ns - p->asked_ns;
-		p->due_ns = e->recovery.in_background ? e->now.slow_ns + rest_ns(took_ns) : 0;
+		p->due_ns = recovery_is_paced(e) ? e->now.slow_ns + rest_ns(took_ns) : 0;
 		ask_on(e, j);
 	}
 }
@@ -394,7 +394,7 @@ static void settled(struct engine *e, struct slot_job *j)
 
 static void work_slices(struct engine *e, struct slot_job *j)
 {
-	unsigned slice = e->recovery.in_background ? BACKGROUND_SEGMENTS : SYNC_SEGMENTS;
+	unsigned slice = recovery_is_paced(e) ? BACKGROUND_SEGMENTS : SYNC_SEGMENTS;
 	if (e->now.slow_ns < j->rest_until_ns) {
 		recovery_look_at(e, j->rest_until_ns);
 		return;
@@ -413,7 +413,7 @@ static void work_slices(struct engine *e, struct slot_job *j)
 			cleared(e, j);
 		return;
 	}
-	recovery_look_at(e, e->now.slow_ns + (e->recovery.in_background ? WHEEL_TICK_NS : 0));
+	recovery_look_at(e, e->now.slow_ns + (recovery_is_paced(e) ? WHEEL_TICK_NS : 0));
 }
 
 /* A floor that was learnt and forgotten in the next crash would let old ballots in. A full disk may

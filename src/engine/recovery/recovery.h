@@ -68,6 +68,9 @@ void slot_job_begin(struct engine *e, struct slot_job *j, enum job_kind kind, ui
 void slot_job_ask(struct engine *e, struct slot_job *j, unsigned master);
 /* Give the free job @j the next slot. False: there is none. */
 bool slot_job_take(struct engine *e, struct slot_job *j);
+/* True for a new master while the others are a majority without it. It must not hold up their
+ * clients, so it learns one slot at a time, with rests. */
+bool recovery_is_paced(const struct engine *e);
 bool slot_jobs_have_place(const struct engine *e);
 void slot_jobs_make_room(struct engine *e);
 

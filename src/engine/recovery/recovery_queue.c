@@ -59,13 +59,17 @@ void recovery_first(struct engine *e, uint16_t slot)
 	recovery_look_at(e, e->now.slow_ns);
 }
 
-/* A new master is not needed yet, and must not hold up clients: it learns one slot at a time. */
+bool recovery_is_paced(const struct engine *e)
+{
+	return e->recovery.in_background && count_bits(e->masters.links_up) >= e->masters.majority;
+}
+
 bool slot_jobs_have_place(const struct engine *e)
 {
 	unsigned used = 0;
 	for (unsigned i = 0; i < SLOT_JOBS; i++)
 		used += e->recovery.jobs[i].state != JOB_NONE;
-	return used < (e->recovery.in_background ? 1 : SLOT_JOBS);
+	return used < (recovery_is_paced(e) ? 1 : SLOT_JOBS);
 }
 
 void recovery_report_first(struct engine *e, uint16_t slot)

@@ -122,7 +122,7 @@ struct recovery {
 	uint16_t slots_mine, slots_voting;
 	uint16_t next_learn, next_forget, next_compare; /* slots to be taken up next */
 	uint16_t learn_first; /* a client, or another master, waits for this slot; NO_SLOT */
-	bool in_background;   /* a new master recovers, and no client waits for that */
+	bool in_background;   /* a new master recovers, or compares after that */
 	bool restarted;       /* SILENT slots are to be learnt */
 	bool restored; /* they have what this master held when it stopped, in sync with the others
 			*/
