@@ -301,6 +301,7 @@ enum mutant {
 	MUTANT_NEWS_WAIT,         /* a node tells no epoch while its disk fails */
 	/* replicas, 2.9 */
 	MUTANT_COPY_GAP_IGNORED,  /* every log goes on where another ended */
+	MUTANT_COPY_AGES_SLOWLY,  /* a copy does not age in a suspend */
 	MUTANT_COPY_OLD,          /* answers to older questions count */
 	MUTANT_COPY_END_UNTOLD,   /* an end that a master takes over from others is not logged */
 	MUTANT_COPY_WRITE_UNTOLD, /* a new value is not logged */

@@ -265,6 +265,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_EMPTY_ADDRESSES] = "empty-addresses",
 	[MUTANT_NEWS_WAIT] = "news-wait",
 	[MUTANT_COPY_GAP_IGNORED] = "copy-gap-ignored",
+	[MUTANT_COPY_AGES_SLOWLY] = "copy-ages-slowly",
 	[MUTANT_COPY_OLD] = "copy-old",
 	[MUTANT_COPY_END_UNTOLD] = "copy-end-untold",
 	[MUTANT_COPY_WRITE_UNTOLD] = "copy-write-untold",

@@ -18,6 +18,12 @@ enum {
 #define LOOK_NS   (20 * NS_PER_MS) /* how old the knowledge may be which slot is the oldest */
 #define REQ_SHIFT 16
 
+/* A copy must not pass for younger than it is, also after a suspend. */
+static uint64_t age_clock_ns(const struct engine *e)
+{
+	return e->now.fast_ns;
+}
+
 static struct copy *copy_at(const struct engine *e, uint32_t ref)
 {
 	return (struct copy *)(void *)e->copies.slots + (ref - 1);
@@ -120,7 +126,7 @@ static void ask(struct engine *e, uint32_t ref)
 	if (c->node == 0)
 		return; /* until a link comes up */
 	c->req = ++e->copies.seq << REQ_SHIFT | slot;
-	c->asked_ns = e->now.slow_ns;
+	c->asked_ns = age_clock_ns(e);
 	struct msg m = {.slot = slot, .req = c->req};
 	if (c->state == COPY_PAGING) {
 		const struct copy_place *p = place_of(e, c);
@@ -288,7 +294,7 @@ static void whole(struct engine *e, uint32_t ref, uint64_t held_ns)
 	struct copy *c = copy_at(e, ref);
 	uint16_t slot = slot_of_ref(e, ref);
 	uint64_t whole_ns = c->asked_ns + less_drift(e, held_ns);
-	c->whole_ns = whole_ns < e->now.slow_ns ? whole_ns : e->now.slow_ns;
+	c->whole_ns = whole_ns < age_clock_ns(e) ? whole_ns : age_clock_ns(e);
 	if (c->place != 0) {
 		leave_place(e, c);
 		fill_places(e);
@@ -338,7 +344,7 @@ static void page_answer(struct engine *e, uint32_t ref, const struct msg *m)
 		memcpy(p->key, last.key.p, last.key.len);
 	p->cursor = m->cursor;
 	/* A master is asked for no more than it has time for. */
-	uint64_t rest_ns = 2 * (e->now.slow_ns - c->asked_ns), most_ns = REST_MS * NS_PER_MS;
+	uint64_t rest_ns = 2 * (age_clock_ns(e) - c->asked_ns), most_ns = REST_MS * NS_PER_MS;
 	if (m->cursor == 0)
 		c->state = COPY_ASKING;
 	due_at(e, ref, e->now.slow_ns + (rest_ns < most_ns ? rest_ns : most_ns));
@@ -514,7 +520,7 @@ void copies_stats(const struct engine *e, struct engine_stats *ret)
 	ret->slots = (uint16_t)refs(e);
 	ret->slots_in_sync = e->copies.whole;
 	ret->lag_ns =
-		e->copies.whole < ret->slots ? UINT64_MAX : e->now.slow_ns - e->copies.oldest_ns;
+		e->copies.whole < ret->slots ? UINT64_MAX : age_clock_ns(e) - e->copies.oldest_ns;
 }
 
 void copies_validate(const struct engine *e)

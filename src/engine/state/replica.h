@@ -57,11 +57,11 @@ enum copy_state {
 struct copy {
 	struct wheel_link wheel; /* must be first */
 	uint64_t due_ns;         /* slow clock: ask, or ask again */
-	uint64_t asked_ns;
-	uint64_t req; /* of the question out; 0: none */
-	uint64_t log; /* whose log cursor counts in: the cid; 0: none */
+	uint64_t asked_ns;       /* fast clock */
+	uint64_t req;            /* of the question out; 0: none */
+	uint64_t log;            /* whose log cursor counts in: the cid; 0: none */
 	uint64_t cursor;
-	uint64_t whole_ns;   /* slow clock, SLOT_COPIES: up to then nothing is missing */
+	uint64_t whole_ns;   /* fast clock, SLOT_COPIES: up to then nothing is missing */
 	uint32_t queue_next; /* place in copies.slots + 1 */
 	uint16_t tries;
 	uint8_t state;

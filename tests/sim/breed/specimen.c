@@ -111,7 +111,7 @@ bool specimen_is_fair(const struct specimen *sp)
 	unsigned ends = specimen_count(sp, RELEASE) + specimen_count(sp, KEEP);
 	if (specimen_count(sp, INHERIT) > 0 && (ends > 0 || (shortens > 0 && writes > 1)))
 		return false;
-	/* A suspended replica underrates its lag: protocol.md 4. */
+	/* Leases outlast a suspend, and the judge of copies does not allow for that. */
 	return !traits.replicas || specimen_count(sp, SUSPEND) == 0;
 }
 
