@@ -133,6 +133,11 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * thread, so that commands reach the thread that serves their key; where such a port cannot be
  * reached, or stops answering, they go the ordinary way.
  *
+ * A name with several addresses of one family stands for as many nodes: commands go on at the next
+ * address as they do at the next node. A list is still better. With one name, waiters stay at a
+ * node that has no quorum, only the node of the oldest waiting connection is asked whether it is
+ * alive, and locker_extend() and locker_client_free() do not turn to a second node early.
+ *
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
  * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
  * is closed, also for commands that have come since. A slow answer holds up the extensions behind

@@ -44,6 +44,14 @@ static void close_socket(struct conn *conn)
 	conn->wants_write = false;
 }
 
+/* True in the first round, while the name has another node to try. */
+static bool has_next_host(const struct conn *conn)
+{
+	const struct locker_client *c = conn->client;
+
+	return conn->next && c->nodes[conn->node].n_hosts > 1 && conn->failures < c->n_nodes;
+}
+
 /* A machine that is off or hangs says nothing, while the next one is there. */
 static int64_t greeting_ns(const struct conn *conn)
 {
@@ -53,7 +61,8 @@ static int64_t greeting_ns(const struct conn *conn)
 	 * wait for its turn. */
 	if (conn->lane == LANE_PULSE && c->encryption && c->connect_ns < c->answer_ns)
 		return c->answer_ns;
-	bool hasty = c->n_nodes > 1 && conn->failures < c->n_nodes && conn->lane != LANE_PULSE;
+	bool hasty = (c->n_nodes > 1 || has_next_host(conn)) && conn->failures < c->n_nodes &&
+		     conn->lane != LANE_PULSE;
 
 	return hasty && c->connect_ns > HASTE_MS * NS_PER_MS ? HASTE_MS * NS_PER_MS : c->connect_ns;
 }
@@ -218,14 +227,18 @@ static int try_address(struct conn *conn, const struct addrinfo *a)
 
 static int try_node(struct conn *conn)
 {
+	struct node *node = &conn->client->nodes[conn->node];
 	int r = -EHOSTUNREACH;
 
 	while (conn->next) {
 		const struct addrinfo *a = conn->next;
-		conn->next = a->ai_next;
+		struct addrinfo *next = node_next_address(node, a);
+		conn->next = next == conn->first ? NULL : next;
+		conn->peer = endpoint_of(a);
 		r = try_address(conn, a);
 		if (r == 0)
 			return 0;
+		node_pass_address(node, &conn->peer);
 	}
 	return r;
 }
@@ -250,7 +263,7 @@ static void hurry(struct conn *conn, const struct request *r)
 	int64_t ns = r->answer_ns * (conn->failures < c->n_nodes ? 1 : PATIENCE_GROWTH);
 	int64_t at_ns = c->now_ns + (half_ns < ns ? half_ns : ns);
 
-	if (tries_left(conn) <= 1 || at_ns >= conn->timer.at_ns)
+	if ((tries_left(conn) <= 1 && !has_next_host(conn)) || at_ns >= conn->timer.at_ns)
 		return;
 	conn->hurried = true;
 	timer_set(&c->timers, &conn->timer, at_ns);
@@ -292,6 +305,11 @@ static int look_up_and_try(struct conn *conn)
 
 	if (conn->direct)
 		return try_address(conn, direct_address(conn));
+	if (conn->lane == LANE_PULSE && pulse_address(c, &c->nodes[conn->node], &conn->peer))
+		return try_address(conn, &(struct addrinfo){.ai_family = conn->peer.family,
+						 .ai_socktype = SOCK_STREAM,
+						 .ai_addr = (struct sockaddr *)conn->peer.address,
+						 .ai_addrlen = conn->peer.bytes});
 	if (!conn->next) {
 		int r = node_look_up(c, &c->nodes[conn->node]);
 		if (r == -EINPROGRESS) {
@@ -300,7 +318,7 @@ static int look_up_and_try(struct conn *conn)
 		}
 		if (r < 0)
 			return r;
-		conn->next = c->nodes[conn->node].found;
+		conn->next = conn->first = node_first_address(&c->nodes[conn->node]);
 	}
 	return try_node(conn);
 }
@@ -426,12 +444,12 @@ void conn_leave_node(const struct conn *conn)
 {
 	const struct locker_client *c = conn->client;
 
-	if (c->n_nodes == 1)
+	if (client_count_hosts(c) == 1)
 		return;
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *other = container_of(l, struct conn, link);
-		if (other->node == conn->node && other->state == CONN_READY &&
-			lane_is_direct(other->lane))
+		if (conn_is_at(other, &c->nodes[conn->node], &conn->peer) &&
+			other->state == CONN_READY && lane_is_direct(other->lane))
 			retire(other);
 	}
 }
@@ -465,6 +483,7 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 		hand_over(conn, what);
 		return;
 	}
+	node_pass_address(&c->nodes[conn->node], &conn->peer);
 	if (conn->state != CONN_READY) {
 		if (!conn->next)
 			note_failure(conn, failure, what);
@@ -621,6 +640,7 @@ static struct conn *direct_for(struct conn *conn, const struct request *r)
 	direct = direct_is_resting(conn) ? NULL : conn_begin(conn->client, conn->lane);
 	if (direct) {
 		direct->node = conn->node;
+		direct->peer = conn->peer;
 		direct->thread = thread;
 		direct->direct = true;
 	}
@@ -715,7 +735,8 @@ void conn_pass_over(struct conn *conn, struct request *r)
 	retire(conn);
 	if (c->preferred == conn->node)
 		c->preferred = (conn->node + 1) % c->n_nodes;
-	if (r->refusals < c->n_nodes)
+	node_pass_address(&c->nodes[conn->node], &conn->peer);
+	if (r->refusals < client_count_hosts(c))
 		conn_dispatch_again(c, r);
 	else
 		dispatch_later(c, r);

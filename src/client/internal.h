@@ -65,11 +65,21 @@ struct lookup;
 /* Those of a node, where each has a port of its own. */
 struct threads;
 
+/* One address of a name. It is a copy, so it outlives the next look-up. */
+struct endpoint {
+	uint32_t address[7]; /* a struct sockaddr_in or sockaddr_in6 */
+	int family;
+	unsigned bytes; /* 0: none */
+};
+
 struct node {
 	char address[ADDRESS_MAX_BYTES];
 	struct threads *threads; /* NULL: it has not told of any */
 	struct addrinfo *found;  /* NULL: not known yet */
 	struct lookup *lookup;   /* under way */
+	size_t n_hosts;          /* nodes behind the name; 0: not known yet */
+	struct endpoint start;   /* a dial begins here, if the name still has this address */
+	struct endpoint watched; /* of the waiter for which the last ping went out */
 	struct timer pulse;
 	bool pinged; /* and has not answered yet */
 };
@@ -293,9 +303,11 @@ struct conn {
 	bool tls_wants_write; /* before it can read on */
 	size_t node;
 	size_t failures;
-	int64_t ready_ns;      /* since when it is CONN_READY */
-	bool slow;             /* a node did not greet in the time it had: it gets more */
-	struct addrinfo *next; /* address of the node to try after this one */
+	int64_t ready_ns;       /* since when it is CONN_READY */
+	bool slow;              /* a node did not greet in the time it had: it gets more */
+	struct addrinfo *next;  /* address of the node to try after this one */
+	struct addrinfo *first; /* where this dial began; valid while next is set */
+	struct endpoint peer;   /* dialled last; if direct, the peer of the ordinary connection */
 	struct buf out, in;
 	struct bytes reply;        /* that is being read */
 	struct resp_value *values; /* LANE_RAW: room for one of any size; else NULL */
@@ -434,6 +446,8 @@ bool standing_push(struct conn *conn, const struct resp_value *v);
 
 /* Somebody waits at @node. */
 void pulse_begin(struct locker_client *c, struct node *node);
+/* True if the name has several nodes and a waiter: only the address *@ret can answer for that. */
+bool pulse_address(const struct locker_client *c, const struct node *node, struct endpoint *ret);
 void pulse_fire(struct locker_client *c, struct timer *t);
 
 /* ---- names ---- */
@@ -446,6 +460,18 @@ void node_look_up_again(struct locker_client *c, struct node *node);
 /* Nothing is under way. */
 bool node_is_looked_up(const struct node *node);
 void node_forget(struct node *node);
+/* Returns the address at which a dial begins. */
+struct addrinfo *node_first_address(const struct node *node);
+/* Returns the address after @a; the first follows the last. */
+struct addrinfo *node_next_address(const struct node *node, const struct addrinfo *a);
+/* Makes later dials begin after @failed, if they began there and the name has other nodes. */
+void node_pass_address(struct node *node, const struct endpoint *failed);
+/* Counts the nodes behind all names. */
+size_t client_count_hosts(const struct locker_client *c);
+struct endpoint endpoint_of(const struct addrinfo *a);
+/* True if @conn leads to @node, and to the address @at where the name has several nodes. */
+bool conn_is_at(const struct conn *conn, const struct node *node, const struct endpoint *at);
+
 /* ---- who is told of an answer ---- */
 
 /* Called once, under the mutex. */

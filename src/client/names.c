@@ -21,6 +21,87 @@ bool node_is_looked_up(const struct node *node)
 	return !node->lookup || lookup_is_done(node->lookup);
 }
 
+struct endpoint endpoint_of(const struct addrinfo *a)
+{
+	struct endpoint e = {.family = a->ai_family};
+
+	if (a->ai_addrlen <= sizeof e.address) {
+		e.bytes = a->ai_addrlen;
+		memcpy(e.address, a->ai_addr, e.bytes);
+	}
+	return e;
+}
+
+static bool endpoint_eq(const struct endpoint *a, const struct endpoint *b)
+{
+	return bytes_eq(bytes_of(a->address, a->bytes), bytes_of(b->address, b->bytes));
+}
+
+bool conn_is_at(const struct conn *conn, const struct node *node, const struct endpoint *at)
+{
+	return &conn->client->nodes[conn->node] == node &&
+	       (node->n_hosts < 2 || endpoint_eq(&conn->peer, at));
+}
+
+/* Falls back to the first address. */
+static struct addrinfo *find_address(const struct node *node, struct endpoint wanted)
+{
+	for (struct addrinfo *a = node->found; a; a = a->ai_next) {
+		struct endpoint e = endpoint_of(a);
+		if (endpoint_eq(&e, &wanted))
+			return a;
+	}
+	return node->found;
+}
+
+struct addrinfo *node_first_address(const struct node *node)
+{
+	return find_address(node, node->start);
+}
+
+struct addrinfo *node_next_address(const struct node *node, const struct addrinfo *a)
+{
+	/* A hosts file may have an address twice. */
+	for (struct addrinfo *next = a->ai_next; next; next = next->ai_next)
+		if (find_address(node, endpoint_of(next)) == next)
+			return next;
+	return node->found;
+}
+
+void node_pass_address(struct node *node, const struct endpoint *failed)
+{
+	if (node->n_hosts < 2)
+		return;
+	const struct addrinfo *first = node_first_address(node);
+	struct endpoint start = endpoint_of(first);
+	if (endpoint_eq(&start, failed))
+		node->start = endpoint_of(node_next_address(node, first));
+}
+
+/* One node may have an address of each family, as localhost has. */
+static size_t count_hosts(const struct node *node)
+{
+	size_t v4 = 0, v6 = 0;
+	const struct addrinfo *a = node->found;
+
+	do {
+		v4 += a->ai_family == AF_INET;
+		v6 += a->ai_family == AF_INET6;
+		a = node_next_address(node, a);
+	} while (a != node->found);
+	return v4 > v6 ? v4 : v6;
+}
+
+size_t client_count_hosts(const struct locker_client *c)
+{
+	size_t n = c->n_nodes;
+
+	for (size_t i = 0; i < c->n_nodes; i++)
+		if (c->nodes[i].n_hosts > 1)
+			n += c->nodes[i].n_hosts - 1;
+	return n;
+}
+
 /* A connection has yet to try some of the present addresses. */
 static bool is_being_dialled(const struct locker_client *c, const struct node *node)
 {
@@ -46,6 +127,7 @@ static void take_addresses(const struct locker_client *c, struct node *node)
 	if (node->found)
 		freeaddrinfo(node->found);
 	node->found = found;
+	node->n_hosts = count_hosts(node);
 }
 
 int node_look_up(struct locker_client *c, struct node *node)

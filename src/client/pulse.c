@@ -27,6 +27,25 @@ static struct conn *next_waiting(const struct locker_client *c, const struct nod
 	return NULL;
 }
 
+bool pulse_address(const struct locker_client *c, const struct node *node, struct endpoint *ret)
+{
+	if (node->n_hosts < 2 || node->watched.bytes == 0 || !next_waiting(c, node))
+		return false;
+	*ret = node->watched;
+	return true;
+}
+
+/* Directs the pings to the address of @waiting. */
+static void watch(struct locker_client *c, struct node *node, const struct conn *waiting)
+{
+	node->watched = waiting->peer;
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (conn->lane == LANE_PULSE && conn->node == waiting->node)
+			conn->retired |= !conn_is_at(conn, node, &node->watched);
+	}
+}
+
 void pulse_begin(struct locker_client *c, struct node *node)
 {
 	if (node->pulse.slot == 0 && !node->pinged)
@@ -78,7 +97,8 @@ static void pulse_felt(struct locker_client *c, struct request *r, const struct 
 		       reply->outcome == LOCKER_PROTOCOL;
 
 	node->pinged = false;
-	while (is_dead && (conn = next_waiting(c, node)) != NULL)
+	while (is_dead && (conn = next_waiting(c, node)) != NULL &&
+		conn_is_at(conn, node, &node->watched))
 		conn_fail(conn, LOCKER_CONNECT, "stands still");
 	if (c->closing || !next_waiting(c, node))
 		return;
@@ -90,9 +110,11 @@ static void pulse_felt(struct locker_client *c, struct request *r, const struct 
 void pulse_fire(struct locker_client *c, struct timer *t)
 {
 	struct node *node = container_of(t, struct node, pulse);
+	const struct conn *waiting = next_waiting(c, node);
 
-	if (!next_waiting(c, node))
+	if (!waiting)
 		return;
+	watch(c, node, waiting);
 	node->pinged = request_pulse(c, VERB_PING, node, pulse_felt, NULL) != NULL;
 	if (!node->pinged)
 		pulse_begin(c, node);

@@ -191,7 +191,7 @@ static int64_t patience_ns(const struct request *r, const struct locker_client *
 	int64_t most_ns = half_ns < c->answer_ns ? half_ns : c->answer_ns;
 	int64_t ns = r->answer_ns;
 
-	for (size_t round = r->losses / c->n_nodes; round > 0 && ns < most_ns; round--)
+	for (size_t round = r->losses / client_count_hosts(c); round > 0 && ns < most_ns; round--)
 		ns = ns < most_ns / PATIENCE_GROWTH ? ns * PATIENCE_GROWTH : most_ns;
 	return r->conn->direct ? ns / 4 * 3 : ns;
 }
@@ -322,7 +322,7 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	bool is_full = reply.outcome == LOCKER_LIMIT;
 	bool elsewhere = asks_another(r, &reply);
 	if (elsewhere && c->now_ns < r->end_ns &&
-		(++r->refusals < c->n_nodes || (!is_full && request_waits_on(c, r)))) {
+		(++r->refusals < client_count_hosts(c) || (!is_full && request_waits_on(c, r)))) {
 		r->unsure |= reply.outcome == LOCKER_UNKNOWN || (!r->raw && left_votes(r, &reply));
 		r->refusal = reply.outcome;
 		return -EAGAIN;
@@ -331,7 +331,7 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	reply.outcome = of_all_tries(r, reply.outcome);
 	reply.left_ms = left_ms(c, r, reply.valid_ms);
 	request_finish(c, r, &reply);
-	return elsewhere && cut_off && c->n_nodes == 1 ? -ENOLINK : 0;
+	return elsewhere && cut_off && client_count_hosts(c) == 1 ? -ENOLINK : 0;
 }
 
 void request_fail(
@@ -360,7 +360,7 @@ bool request_may_repeat(const struct locker_client *c, const struct request *r)
 	if (r->once)
 		return false;
 	/* Nodes that break down over this command: it stops somewhere. */
-	return c->now_ns < r->end_ns && r->losses <= 2 * c->n_nodes;
+	return c->now_ns < r->end_ns && r->losses <= 2 * client_count_hosts(c);
 }
 
 /* Who has lost the node where he waited does so until his time is over: that node may be what the

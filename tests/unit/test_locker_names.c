@@ -14,7 +14,8 @@ static struct heard heard;
 
 static void replace_client(const char *nodes)
 {
-	struct locker_client_options options = {.nodes = nodes, .own_loop = true};
+	struct locker_client_options options = {
+		.nodes = nodes, .own_loop = true, .connect_timeout_ms = 5000};
 	struct client_clock clock = world.client->clock;
 
 	assert_int_equal(locker_client_free(world.client), LOCKER_OK);
@@ -262,6 +263,95 @@ static void test_names_are_not_replaced_under_a_connection_that_tries_them(void 
 	world_open(&world, (struct locker_client_options){0});
 }
 
+static void use_one_name_for_both(void)
+{
+	names_second_port = world.nodes[1].port;
+	use_one_name();
+}
+
+static void submit_on_key(struct locker_command command)
+{
+	command.key = locker_text("k");
+	command.value = locker_text("v");
+	heard.calls = 0;
+	assert_int_equal(locker_submit(world.client, &command, heard_fn, &heard), LOCKER_OK);
+	world_settle(&world);
+}
+
+/* Danger: each new connection returns to the first address, whose node is cut off. */
+static void test_an_address_without_a_quorum_is_left(void **state)
+{
+	use_one_name_for_both();
+	submit();
+	world_answer(&world, world_expect(&world, 0, "READ k"), "-NOQUORUM x\r\n");
+	answer_at(1);
+	submit_on_key((struct locker_command){.verb = LOCKER_RELEASE});
+	world_answer(&world, world_expect(&world, 1, "RELEASE k v"), "-UNKNOWN x\r\n");
+	world_answer(&world, world_expect(&world, 0, "RELEASE k v"), "-NOQUORUM x\r\n");
+	assert_int_equal(world_await(&world, &heard), LOCKER_UNKNOWN);
+}
+
+/* Danger: the repetition goes to the node that has not answered. */
+static void test_an_address_that_does_not_answer_is_left(void **state)
+{
+	use_one_name_for_both();
+	submit();
+	(void)world_expect(&world, 0, "READ k");
+	world_pass(&world, 3000);
+	answer_at(1);
+}
+
+/* Danger: the first address has the whole time to connect, and the lease ends meanwhile. */
+static void test_an_address_that_does_not_greet_leaves_time_for_the_next(void **state)
+{
+	struct locker_lock_options options = {
+		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900, .extend = true};
+	struct locker_lock *lock = NULL;
+
+	use_one_name_for_both();
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect(&world, 0, "LOCK k v 900"), GRANT("7", "899"));
+	world_settle(&world);
+	world.nodes[0].silent = true;
+	for (int third = 1; third <= 2; third++) {
+		world_pass(&world, 300);
+		world_settle(&world);
+	}
+	world_answer(&world, world_expect(&world, 1, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
+	locker_lock_free(lock);
+	world_answer(&world, world_expect(&world, 1, "RELEASE k v TOKEN 7"), RELEASED);
+	world_settle(&world);
+}
+
+/* Danger: another address answers the pings, and the waiter stays at a node that hangs. */
+static void test_the_address_of_a_waiter_gets_the_pings(void **state)
+{
+	use_one_name_for_both();
+	submit_on_key((struct locker_command){.verb = LOCKER_WAITFOR, .wait_ms = 60000});
+	(void)world_expect_start(&world, 0, "WAITFOR k");
+	submit();
+	world_answer(&world, world_expect(&world, 0, "READ k"), "-NOTREADY x\r\n");
+	answer_at(1);
+	for (size_t node = 0; node < WORLD_NODES; node++) {
+		world_feel_pulse(&world);
+		assert_int_equal(world.nodes[node].pings, 1);
+		world.nodes[node].silent = true;
+		world.nodes[1 - node].silent = false;
+		world_feel_pulse(&world);
+		world_pass(&world, 3000);
+		(void)world_expect_start(&world, 1 - node, "WAITFOR k");
+	}
+}
+
+/* Danger: a hosts file has an address twice, and the client takes one node for two. */
+static void test_an_address_counts_once(void **state)
+{
+	names_second_port = world.nodes[0].port;
+	use_one_name();
+	assert_int_equal(connections_after("-NOTREADY x\r\n"), 1);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -276,6 +366,11 @@ int main(void)
 		TEST(test_one_name_is_dialled_anew_where_the_idle_connection_hangs),
 		TEST(test_one_name_is_dialled_anew_before_the_lease_ends),
 		TEST(test_names_are_not_replaced_under_a_connection_that_tries_them),
+		TEST(test_an_address_without_a_quorum_is_left),
+		TEST(test_an_address_that_does_not_answer_is_left),
+		TEST(test_an_address_that_does_not_greet_leaves_time_for_the_next),
+		TEST(test_the_address_of_a_waiter_gets_the_pings),
+		TEST(test_an_address_counts_once),
 		/* Last: its thread may take the answer to the next test's question. */
 		TEST(test_names_outlive_their_client),
 	};
