@@ -138,6 +138,10 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * node that has no quorum, only the node of the oldest waiting connection is asked whether it is
  * alive, and locker_extend() and locker_client_free() do not turn to a second node early.
  *
+ * One balanced address is weaker than either: each dial may reach the bad node again, and a lock
+ * can be lost that way. If TCP gets no answer there within a second, the connection that keeps
+ * locks is dialled anew, twice at most, before a longer connect timeout begins.
+ *
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
  * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
  * is closed, also for commands that have come since. A slow answer holds up the extensions behind

@@ -13,6 +13,7 @@
 
 enum {
 	REST_MS = 250,
+	REDIALS_MAX = 2,
 	HASTE_MS = 1000, /* to greet, for a node beside which there are others */
 };
 
@@ -52,6 +53,18 @@ static bool has_next_host(const struct conn *conn)
 	return conn->next && c->nodes[conn->node].n_hosts > 1 && conn->failures < c->n_nodes;
 }
 
+/* A balancer may have led the dial to a machine that is off. TCP would repeat its SYN to the same
+ * machine, while a new dial may reach another. The kernel of a busy node still answers at once, and
+ * the last dial leaves a far node the whole time. */
+static bool may_redial(const struct conn *conn)
+{
+	const struct locker_client *c = conn->client;
+
+	return conn->state == CONN_CONNECTING && conn->lane == LANE_KEEP && !conn->direct &&
+	       c->n_nodes == 1 && !c->nodes[0].found->ai_next && conn->redials < REDIALS_MAX &&
+	       c->connect_ns > HASTE_MS * NS_PER_MS;
+}
+
 /* A machine that is off or hangs says nothing, while the next one is there. */
 static int64_t greeting_ns(const struct conn *conn)
 {
@@ -61,6 +74,8 @@ static int64_t greeting_ns(const struct conn *conn)
 	 * wait for its turn. */
 	if (conn->lane == LANE_PULSE && c->encryption && c->connect_ns < c->answer_ns)
 		return c->answer_ns;
+	if (may_redial(conn))
+		return HASTE_MS * NS_PER_MS;
 	bool hasty = (c->n_nodes > 1 || has_next_host(conn)) && conn->failures < c->n_nodes &&
 		     conn->lane != LANE_PULSE;
 
@@ -73,6 +88,11 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 
 	if (conn->state == CONN_RESTING) {
 		conn->state = CONN_NEW;
+		return;
+	}
+	if (may_redial(conn)) {
+		conn->redials++;
+		conn_connect(conn);
 		return;
 	}
 	const char *what = conn->state == CONN_LOOKING_UP   ? "address"
@@ -535,6 +555,10 @@ void conn_connected(struct conn *conn)
 	int err = 0;
 	socklen_t bytes = sizeof err;
 
+	if (may_redial(conn)) {
+		conn->redials = REDIALS_MAX;
+		wait_for_greeting(conn);
+	}
 	if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &err, &bytes) < 0)
 		err = errno;
 	if (err != 0)

@@ -303,6 +303,7 @@ struct conn {
 	bool tls_wants_write; /* before it can read on */
 	size_t node;
 	size_t failures;
+	unsigned redials;       /* of the only address, because TCP got no answer */
 	int64_t ready_ns;       /* since when it is CONN_READY */
 	bool slow;              /* a node did not greet in the time it had: it gets more */
 	struct addrinfo *next;  /* address of the node to try after this one */

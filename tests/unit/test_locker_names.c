@@ -2,6 +2,8 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -352,6 +354,56 @@ static void test_an_address_counts_once(void **state)
 	assert_int_equal(connections_after("-NOTREADY x\r\n"), 1);
 }
 
+static ino_t newest_socket(void)
+{
+	struct stat status;
+
+	assert_int_equal(
+		fstat(container_of(world.client->conns.prev, struct conn, link)->fd, &status), 0);
+	return status.st_ino;
+}
+
+static unsigned count_redials_of_a_release(void)
+{
+	unsigned redials = 0;
+
+	submit_on_key((struct locker_command){.verb = LOCKER_RELEASE});
+	for (int second = 0; second < 4; second++) {
+		ino_t before = newest_socket();
+		world_pass(&world, 1000);
+		world_settle(&world);
+		redials += newest_socket() != before;
+	}
+	return redials;
+}
+
+/* Danger: a balancer leads the dial to a machine that is off, and the lease ends meanwhile. Or the
+ * client never stops dialling anew, and cannot reach a far node. */
+static void test_one_address_is_dialled_anew_while_tcp_gets_no_answer(void **state)
+{
+	struct fake_node *node = &world.nodes[0];
+	struct sockaddr at;
+	socklen_t bytes = sizeof at;
+	int filler = socket(AF_INET, SOCK_STREAM, 0);
+
+	use_one_name();
+	node->silent = node->crowded = true;
+	/* The kernel drops a SYN while the backlog is full. */
+	assert_int_equal(listen(node->listen_fd, 0), 0);
+	assert_int_equal(getsockname(node->listen_fd, &at, &bytes), 0);
+	assert_int_equal(connect(filler, &at, bytes), 0);
+	assert_int_equal(count_redials_of_a_release(), 2);
+	close(filler);
+}
+
+/* Danger: the client gives up its place in a crowd that waits for the only node. */
+static void test_one_address_keeps_its_time_to_greet(void **state)
+{
+	use_one_name();
+	world.nodes[0].silent = true;
+	assert_int_equal(count_redials_of_a_release(), 0);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -371,6 +423,8 @@ int main(void)
 		TEST(test_an_address_that_does_not_greet_leaves_time_for_the_next),
 		TEST(test_the_address_of_a_waiter_gets_the_pings),
 		TEST(test_an_address_counts_once),
+		TEST(test_one_address_is_dialled_anew_while_tcp_gets_no_answer),
+		TEST(test_one_address_keeps_its_time_to_greet),
 		/* Last: its thread may take the answer to the next test's question. */
 		TEST(test_names_outlive_their_client),
 	};
