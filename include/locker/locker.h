@@ -354,8 +354,8 @@ enum locker_event {
 	LOCKER_GONE,    /* stop: the lock is not ours (any more) */
 };
 
-/* @reason: what came of the last attempt to extend, or LOCKER_LOST: none had failed; the lease
- * ended because nobody extended it, or this process was stopped.
+/* @reason: what came of the last attempt to extend, or LOCKER_LOST: none had failed; the answer
+ * is still missing, nobody extended the lease, or this process was stopped.
  * LOCKER_AT_RISK comes before the end, and once only unless an extension succeeds after it.
  * LOCKER_GONE comes once for each grant, unless it was released, freed, or taken anew before. A
  * lock that is gone is never taken again by itself. After the machine was suspended, or where the

@@ -152,6 +152,13 @@ static void look_at_lease(struct holder *h)
 		h->state = HOLDER_LOST;
 }
 
+/* As the reason of an event, LOCKER_LOST only says that no extension has failed yet. */
+static const char *why_not_extended(enum locker_outcome reason)
+{
+	return reason == LOCKER_LOST ? "no extension was confirmed in time"
+				     : locker_outcome_sentence(reason);
+}
+
 int64_t holder_look(struct holder *h)
 {
 	char message[sizeof h->message];
@@ -169,8 +176,7 @@ int64_t holder_look(struct holder *h)
 		take_reply(h, outcome, message);
 	if (h->state == HOLDER_HOLDS) {
 		if (reason != LOCKER_OK)
-			(void)snprintf(
-				h->why, sizeof h->why, "%s", locker_outcome_sentence(reason));
+			(void)snprintf(h->why, sizeof h->why, "%s", why_not_extended(reason));
 		look_at_lease(h);
 		if (gone)
 			h->state = HOLDER_LOST;

@@ -611,6 +611,7 @@ class Failures(Runs, TestCase):
         done = self.end(process)
         self.assertRun(done, LOST)
         self.assertInTime(b"cannot be extended" in done[2], f"the reason is known: {done[2]}")
+        self.assertNotIn(b"not held", done[2], "an unanswered EXTEND is taken for a lost lock")
         self.assertEqual(diary.lines("end"), [])
         for node in self.cluster.nodes:
             node.resume()
