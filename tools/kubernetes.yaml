@@ -7,7 +7,8 @@
 #   kubectl exec locker-0 -- locker nodes
 #
 # Put the image that tools/Containerfile builds where your cluster finds it, and its name below. Programs in the
-# cluster reach any node at locker:7401. Those on liblocker leave a node that is cut off sooner if they know each one:
+# cluster reach any node at locker:7401. That address may lead to a bad node again and again, until a lock is lost.
+# So give `locker` and programs on liblocker each node:
 # locker-0.locker-nodes,locker-1.locker-nodes,locker-2.locker-nodes.
 #
 # There is no password: whoever reaches that port can take and break locks. For users and TLS put their files into the
