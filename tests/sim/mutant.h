@@ -239,6 +239,7 @@ enum mutant {
 	MUTANT_HEAL_NEVER,       /* what a master has missed is never repaired */
 	MUTANT_HEAL_TRUSTS,      /* a lock that one more master has is not verified */
 	MUTANT_HEAL_SHORT,       /* an extension that was missed stays missed */
+	MUTANT_HEAL_UNPROMISED,  /* a comparison repairs no lock whose CONFIRM was lost */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
 	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
 	MUTANT_HEAL_SHORTENED,   /* a SHORTEN that only renews keeps later ends away, too */

@@ -211,6 +211,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_NEVER] = "heal-never",
 	[MUTANT_HEAL_TRUSTS] = "heal-trusts",
 	[MUTANT_HEAL_SHORT] = "heal-short",
+	[MUTANT_HEAL_UNPROMISED] = "heal-unpromised",
 	[MUTANT_HEAL_ASKS_ONE] = "heal-asks-one",
 	[MUTANT_HEAL_ASKS_DEAF] = "heal-asks-deaf",
 	[MUTANT_HEAL_SHORTENED] = "heal-shortened",

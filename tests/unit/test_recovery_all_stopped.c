@@ -10,7 +10,7 @@
 
 #include "wire/sync.h"
 
-enum { REMOVED = 4, TTL_MS = 60000 };
+enum { REMOVED = 4, TTL_MS = 60000, KEYS = 20 };
 
 static struct saved {
 	struct buf entries;
@@ -129,9 +129,48 @@ static void master_that_is_added_again_doubts_no_old_lock(void **state)
 	fixture_free(f);
 }
 
+/* The last master has stopped before the grants, the others before their CONFIRMs. With many slots
+ * each order of a comparison occurs. */
+static void stop_before_confirms(unsigned masters, unsigned voters, unsigned repaired)
+{
+	struct fixture *f = fixture_new(masters, NULL);
+	fixture_run_ms(f, 1000);
+	stop(f, masters, masters);
+	fixture_lose(f, 1, 0, MSG_CONFIRM);
+	for (unsigned id = voters + 1; id < masters; id++)
+		fixture_lose(f, 1, id, MSG_TRYLOCK);
+	for (char key[] = "a"; key[0] < 'a' + KEYS; key[0]++)
+		(void)fixture_lock(f, 1, key, "holder", TTL_MS);
+	stop(f, 1, masters - 1);
+	fixture_let_go(f);
+	start(f, masters, 0);
+	for (unsigned id = 1; id <= masters; id++)
+		fixture_missed(f, id);
+	fixture_run_ms(f, 3000);
+	assert_true(fixture_is_active(f, masters));
+	assert_int_equal(fixture_stats(f, masters).healed, repaired);
+	fixture_free(f);
+}
+
+/* Danger: it stays on a bare majority, and the next restart costs its holder the lock. */
+static void lock_whose_confirm_came_too_late_is_repaired(void **state)
+{
+	stop_before_confirms(3, 2, KEYS);
+	stop_before_confirms(4, 3, KEYS);
+	stop_before_confirms(5, 3, KEYS);
+}
+
+/* Danger: a failed attempt gets a majority, and shuts the key for its lease. */
+static void promise_of_half_the_masters_is_not_repaired(void **state)
+{
+	stop_before_confirms(4, 2, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lock_whose_confirm_came_too_late_is_repaired),
+		cmocka_unit_test(promise_of_half_the_masters_is_not_repaired),
 		cmocka_unit_test(copy_of_a_former_master_is_no_report),
 		cmocka_unit_test(saved_copy_shuts_no_key_of_three),
 		cmocka_unit_test(saved_copy_shuts_no_key_of_five),

@@ -255,11 +255,11 @@ void repair_rival_gone(struct engine *e, uint64_t hash, struct bytes key)
 		stop_voting(e, h);
 }
 
-/* It will still be held when the heal is through: its lease is long enough, or is being extended. A
- * promise may come to nothing; if not, its CONFIRM comes. */
+/* It will still be held when the heal is through: its lease is long enough, or is being extended.
+ */
 static bool worth_it(const struct engine *e, const struct sync_entry *s)
 {
-	return !(s->flags & (SYNC_SHADOW | SYNC_UNCONFIRMED)) &&
+	return !(s->flags & SYNC_SHADOW) &&
 	       s->remaining_ns + s->held_ns >= e->wait_ns + 2 * e->attempt_ns;
 }
 
@@ -272,6 +272,8 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
 		return;
 	struct repair *h = repair_of(e, hash, s->key);
+	if (h != NULL && (s->flags & SYNC_UNCONFIRMED))
+		return; /* it may be a rival of the lock that is being repaired */
 	if (h != NULL)
 		h->again = true; /* it may be of a later lock than this report */
 	if (h == NULL)
@@ -312,7 +314,7 @@ static void ask(struct engine *e, struct repair *h, enum repair_state state)
 	h->round++;
 	h->asked = e->masters.links_up;
 	h->answered = 0;
-	h->reports = 0;
+	h->reports = h->promises = 0;
 	h->unsaid = false;
 	h->end_ns = 0;
 	if (count_bits(h->asked) < e->masters.blocking) {
@@ -336,13 +338,19 @@ static bool tells_of(const struct sync_entry *s, const struct repair *h)
 	       (h->uid.n == 0 || ballot_eq(s->uid, h->uid));
 }
 
-/* REPAIR_CHECK: one more holds it. */
+/* REPAIR_CHECK: one more holds it. A promise may come to nothing; if not, its CONFIRM comes. But a
+ * master that compares may have been away then, so it repairs what a majority has promised. */
 static void checked(struct engine *e, struct repair *h, const struct sync_entry *s)
 {
 	if (!worth_it(e, s))
 		return;
+	bool promised = s->flags & SYNC_UNCONFIRMED;
+	if (promised && (!h->of_pass || h->uid.n == 0))
+		return;
 	h->uid = s->uid;
-	if (++h->reports >= e->masters.blocking)
+	h->promises += promised;
+	h->reports += !promised;
+	if (h->reports >= e->masters.blocking || h->reports + h->promises >= e->masters.majority)
 		stop_voting(e, h);
 }
 

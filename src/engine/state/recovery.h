@@ -106,10 +106,11 @@ struct repair {
 	uint16_t key_bytes;
 	uint16_t asked, answered;
 	uint8_t state;
-	bool again;      /* another lock may have been granted since it asked */
-	uint8_t reports; /* CHECK */
-	uint8_t tries;   /* CHECK */
-	bool unsaid;     /* CHECK: a master could not report */
+	bool again;       /* another lock may have been granted since it asked */
+	uint8_t reports;  /* CHECK: of a lock */
+	uint8_t promises; /* CHECK: of the same instance, unconfirmed */
+	uint8_t tries;    /* CHECK */
+	bool unsaid;      /* CHECK: a master could not report */
 	bool of_pass;
 	bool rival; /* LATER: enough others hold it, but this master has promised it to a rival */
 };
