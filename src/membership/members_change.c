@@ -54,18 +54,25 @@ static void wait_begin(struct members *m, uint64_t now_ns)
 
 /* ---- the wait before a step, and after the last one ---- */
 
-static uint64_t progress(const struct members *m)
+static uint64_t progress_of(const struct members *m, const struct member *nodes, unsigned n)
 {
 	const struct membership *c = &m->reg.committed;
 	uint64_t sum = 0;
-	for (unsigned i = 0; i < c->n_masters; i++) {
-		const struct members_peer *p = &m->peers[c->masters[i].id];
+	for (unsigned i = 0; i < n; i++) {
+		const struct members_peer *p = &m->peers[nodes[i].id];
 		if (!p->linked || p->epoch != c->epoch)
 			continue;
 		sum += 1 + (p->moved_epoch == c->epoch);
 		sum += p->synced_epoch == c->masters_epoch ? c->slots + 1U : p->slots_in_sync;
 	}
 	return sum;
+}
+
+static uint64_t progress(const struct members *m)
+{
+	const struct membership *c = &m->reg.committed;
+	return progress_of(m, c->masters, c->n_masters) +
+	       progress_of(m, c->replicas, c->n_replicas);
 }
 
 /* NOQUORUM if too few masters could vote on the change: they are away, or they abstain. */

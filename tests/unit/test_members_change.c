@@ -337,6 +337,23 @@ static void test_members_gate(void **state)
 	assert_true(members_settled(w.m[5]));
 }
 
+/* Danger: SETNODES fails because a far replica needs more than ten seconds for its copy. */
+static void test_members_wait_for_a_replica_that_gets_on(void **state)
+{
+	world(3, 0, 4);
+	w.slow[4] = true;
+	begin(1, "\1\2\3", "\4");
+	settle();
+	for (uint16_t slots = 1; slots < 6; slots++) {
+		later(8 * SEC);
+		members_slots(w.m[1], 4, slots);
+		later(1 * SEC);
+	}
+	w.slow[4] = false;
+	later(100 * MS);
+	assert_result(1, "");
+}
+
 static void test_members_nothing_begins_before_the_gate(void **state)
 {
 	(void)state;
@@ -551,6 +568,7 @@ int main(void)
 		cmocka_unit_test(test_members_longer_leases_are_known_to_all_masters),
 		cmocka_unit_test(test_members_longer_leases_wait_for_who_cannot_follow),
 		cmocka_unit_test(test_members_gate),
+		cmocka_unit_test(test_members_wait_for_a_replica_that_gets_on),
 		cmocka_unit_test(test_members_nothing_begins_before_the_gate),
 		cmocka_unit_test(test_members_ok_needs_all_masters),
 		cmocka_unit_test(test_members_who_comes_must_be_there),
