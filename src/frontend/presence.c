@@ -11,7 +11,8 @@
  * its turn keeps the lock for its lease, as a holder that dies does.
  *
  * A grant and its ABORT cost two round trips. So the first dead waiter of a key starts a sweep that
- * closes the others. Silent waiters of other keys hold up nobody, and may still come back. */
+ * closes the others. It spares other keys, as far as a byte of the hash tells them apart: their
+ * waiters hold up nobody, and may still come back. */
 #include <stdlib.h>
 
 #include "base/check.h"
