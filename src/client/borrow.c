@@ -21,10 +21,11 @@ static void probe_answered(
 	struct conn *stalled = find_stalled(c);
 	if (!stalled || !conn_can_lend(lender) || reply->outcome == LOCKER_NOQUORUM)
 		return;
+	bool is_same_node = conn_is_at(lender, &c->nodes[stalled->node], &stalled->peer);
 	for (struct list *l = stalled->queued.next; l != &stalled->queued;) {
 		struct request *r = container_of(l, struct request, link);
 		l = l->next;
-		if (r->attempts > 0 && lender->node != stalled->node)
+		if (r->attempts > 0 && !is_same_node)
 			continue; /* not back to a node that has failed it */
 		request_take_off(r);
 		conn_enqueue(lender, r);

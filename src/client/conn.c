@@ -76,7 +76,7 @@ static int64_t greeting_ns(const struct conn *conn)
 		return c->answer_ns;
 	if (may_redial(conn))
 		return HASTE_MS * NS_PER_MS;
-	bool hasty = (c->n_nodes > 1 || has_next_host(conn)) && conn->failures < c->n_nodes &&
+	bool hasty = client_count_hosts(c) > 1 && conn->failures < c->n_nodes &&
 		     conn->lane != LANE_PULSE;
 
 	return hasty && c->connect_ns > HASTE_MS * NS_PER_MS ? HASTE_MS * NS_PER_MS : c->connect_ns;
@@ -325,11 +325,13 @@ static int look_up_and_try(struct conn *conn)
 
 	if (conn->direct)
 		return try_address(conn, direct_address(conn));
-	if (conn->lane == LANE_PULSE && pulse_address(c, &c->nodes[conn->node], &conn->peer))
+	if (conn->lane == LANE_PULSE && pulse_address(c, &c->nodes[conn->node], &conn->peer)) {
+		conn->next = NULL;
 		return try_address(conn, &(struct addrinfo){.ai_family = conn->peer.family,
 						 .ai_socktype = SOCK_STREAM,
 						 .ai_addr = (struct sockaddr *)conn->peer.address,
 						 .ai_addrlen = conn->peer.bytes});
+	}
 	if (!conn->next) {
 		int r = node_look_up(c, &c->nodes[conn->node]);
 		if (r == -EINPROGRESS) {

@@ -19,6 +19,7 @@ enum { RUN_ID_MAX_BYTES = 16, AGAIN_MS = 30000 };
 struct threads {
 	unsigned n; /* 0: they have no ports, or there is one only */
 	uint16_t slots;
+	struct endpoint peer; /* the address that has told of them; a name may have others */
 	char run_id[RUN_ID_MAX_BYTES + 1];
 	in_port_t ports[THREADS_MAX];
 	union {
@@ -70,20 +71,21 @@ static bool take_ports(struct threads *t, const struct resp_value *direct)
 	return true;
 }
 
-/* What the node behind @fd tells of its threads. */
-static void learn(struct node *node, int fd, const struct resp_value *info)
+/* What the node behind @conn tells of its threads. */
+static void learn(struct node *node, const struct conn *conn, const struct resp_value *info)
 {
 	const struct resp_value *direct = resp_map_get(info, "direct");
 	struct bytes run_id = run_id_of(info);
 	struct threads t = {.n = number(info, "shards", THREADS_MAX),
-		.slots = (uint16_t)number(info, "slots", SLOTS_MAX)};
+		.slots = (uint16_t)number(info, "slots", SLOTS_MAX),
+		.peer = conn->peer};
 	socklen_t bytes = sizeof t.host;
 
 	if (node->threads)
 		node->threads->n = 0;
 	if (t.n < 2 || t.slots == 0 || run_id.len == 0 || !direct || direct->type != RESP_ARRAY ||
 		direct->num != t.n || !take_ports(&t, direct) ||
-		getpeername(fd, &t.host.any, &bytes) < 0)
+		getpeername(conn->fd, &t.host.any, &bytes) < 0)
 		return;
 	memcpy(t.run_id, run_id.p, run_id.len);
 	if (node->threads && strcmp(node->threads->run_id, t.run_id) == 0)
@@ -101,10 +103,10 @@ bool direct_greeted(struct conn *conn, const struct resp_value *info)
 
 	/* Behind an address that was translated on the way there may be another cluster. */
 	if (conn->direct)
-		return thread == conn->thread &&
+		return thread == conn->thread && conn_is_at(conn, node, &node->threads->peer) &&
 		       bytes_eq(run_id_of(info), bytes_str(node->threads->run_id));
 	conn->thread = thread;
-	learn(node, conn->fd, info);
+	learn(node, conn, info);
 	return true;
 }
 
@@ -137,10 +139,11 @@ static bool may_go(const struct request *r)
 
 unsigned direct_thread(const struct conn *conn, const struct request *r)
 {
-	const struct threads *t = conn->client->nodes[conn->node].threads;
+	const struct node *node = &conn->client->nodes[conn->node];
+	const struct threads *t = node->threads;
 
 	if (conn->state != CONN_READY || !lane_is_direct(conn->lane) || !t || t->n == 0 ||
-		!may_go(r))
+		!conn_is_at(conn, node, &t->peer) || !may_go(r))
 		return conn->thread;
 	struct bytes key = bytes_of(r->command.key.data, r->command.key.bytes);
 	return hash_slot(hash_bytes(key), t->slots) % t->n;

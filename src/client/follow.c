@@ -90,7 +90,7 @@ static void node_is_silent(struct follower *f)
 	f->node = SILENT;
 	look_in(f, SILENCE_MS);
 	reply_usage(&trouble, LOCKER_NOTREADY, "no node has a copy to tell from");
-	if (++f->silent_nodes > f->client->n_nodes)
+	if (++f->silent_nodes > client_count_hosts(f->client))
 		report_trouble(f, &trouble);
 }
 

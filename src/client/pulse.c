@@ -89,17 +89,26 @@ static void told_reach(struct locker_client *c, struct request *r, const struct 
 			(void)request_pulse(c, VERB_REACH, other, other_told_reach, r->node);
 }
 
+static void leave_watched_address(struct locker_client *c, const struct node *node)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (!waits_at(c, conn, node) || !conn_is_at(conn, node, &node->watched))
+			continue;
+		conn_fail(conn, LOCKER_CONNECT, "stands still");
+		l = &c->conns; /* it has left the list */
+	}
+}
+
 static void pulse_felt(struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct node *node = r->node;
-	struct conn *conn;
 	bool is_dead = reply->outcome == LOCKER_CONNECT || reply->outcome == LOCKER_TIMEOUT ||
 		       reply->outcome == LOCKER_PROTOCOL;
 
 	node->pinged = false;
-	while (is_dead && (conn = next_waiting(c, node)) != NULL &&
-		conn_is_at(conn, node, &node->watched))
-		conn_fail(conn, LOCKER_CONNECT, "stands still");
+	if (is_dead)
+		leave_watched_address(c, node);
 	if (c->closing || !next_waiting(c, node))
 		return;
 	if (reply->outcome == LOCKER_OK && c->n_nodes > 1)

@@ -326,15 +326,27 @@ static void test_an_address_that_does_not_greet_leaves_time_for_the_next(void **
 	world_settle(&world);
 }
 
+/* Later connections go to the other address. */
+static void be_refused_at(size_t node)
+{
+	submit();
+	world_answer(&world, world_expect(&world, node, "READ k"), "-NOTREADY x\r\n");
+	answer_at(1 - node);
+	world_settle(&world);
+}
+
+static void wait_at(size_t node)
+{
+	submit_on_key((struct locker_command){.verb = LOCKER_WAITFOR, .wait_ms = 60000});
+	(void)world_expect_start(&world, node, "WAITFOR k");
+}
+
 /* Danger: another address answers the pings, and the waiter stays at a node that hangs. */
 static void test_the_address_of_a_waiter_gets_the_pings(void **state)
 {
 	use_one_name_for_both();
-	submit_on_key((struct locker_command){.verb = LOCKER_WAITFOR, .wait_ms = 60000});
-	(void)world_expect_start(&world, 0, "WAITFOR k");
-	submit();
-	world_answer(&world, world_expect(&world, 0, "READ k"), "-NOTREADY x\r\n");
-	answer_at(1);
+	wait_at(0);
+	be_refused_at(0);
 	for (size_t node = 0; node < WORLD_NODES; node++) {
 		world_feel_pulse(&world);
 		assert_int_equal(world.nodes[node].pings, 1);
@@ -344,6 +356,75 @@ static void test_the_address_of_a_waiter_gets_the_pings(void **state)
 		world_pass(&world, 3000);
 		(void)world_expect_start(&world, 1 - node, "WAITFOR k");
 	}
+}
+
+/* Danger: a waiter at a living address hides the later waiters at the dead one. */
+static void test_all_waiters_leave_an_address_that_hangs(void **state)
+{
+	use_one_name_for_both();
+	wait_at(0);
+	be_refused_at(0);
+	wait_at(1);
+	be_refused_at(1);
+	wait_at(0);
+	world_feel_pulse(&world);
+	world.nodes[0].silent = true;
+	world_feel_pulse(&world);
+	world_pass(&world, 3000);
+	for (int waiter = 0; waiter < 2; waiter++)
+		(void)world_expect_start(&world, 1, "WAITFOR k");
+}
+
+/* Danger: the address refuses the release twice, and the other one is never asked. */
+static void test_a_refused_request_does_not_borrow_at_the_same_address(void **state)
+{
+	use_one_name_for_both();
+	world.nodes[1].crowded = true;
+	submit_on_key((struct locker_command){.verb = LOCKER_RELEASE});
+	world_answer(&world, world_expect(&world, 0, "RELEASE k v"), "-NOQUORUM x\r\n");
+	world_settle(&world);
+	world_pass(&world, BORROW_MS);
+	world_settle(&world);
+	world.nodes[1].crowded = false;
+	(void)world_expect(&world, 1, "RELEASE k v");
+}
+
+/* Danger: the first address was only slow, and the dead last one uses up the time. */
+static void test_the_last_address_leaves_time_for_a_second_round(void **state)
+{
+	use_one_name_for_both();
+	world.nodes[0].silent = world.nodes[1].silent = true;
+	submit_on_key((struct locker_command){.verb = LOCKER_WAITFOR, .wait_ms = 60000});
+	for (size_t node = 0; node < WORLD_NODES; node++) {
+		world_pass(&world, 1000);
+		world_settle(&world);
+	}
+	names_answer();
+	wait_for_the_name_server();
+	world.nodes[0].silent = false;
+	(void)world_expect_start(&world, 0, "WAITFOR k");
+}
+
+/* Danger: commands go to the threads of one node, and their failures count against another. */
+static void test_the_threads_of_one_address_get_no_commands_of_another(void **state)
+{
+	static char info[160];
+
+	(void)snprintf(info, sizeof info,
+		"%%5\r\n$5\r\nslots\r\n:1\r\n$6\r\nshards\r\n:2\r\n$5\r\nshard\r\n:0\r\n"
+		"$6\r\nrun-id\r\n$2\r\nab\r\n$6\r\ndirect\r\n*2\r\n$6\r\n:%05d\r\n$2\r\n:1\r\n",
+		world.nodes[1].port);
+	world.nodes[0].shardinfo = "%1\r\n$5\r\nshard\r\n:1\r\n";
+	world.nodes[1].shardinfo = info;
+	use_one_name_for_both();
+	submit_on_key((struct locker_command){.verb = LOCKER_RELEASE});
+	world_answer(&world, world_expect(&world, 0, "RELEASE k v"), "-NOTREADY x\r\n");
+	world_answer(&world, world_expect(&world, 1, "RELEASE k v"), RELEASED);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	submit();
+	answer_at(0);
+	world_settle(&world);
+	assert_int_equal(world.nodes[1].n_conns, 1);
 }
 
 /* Danger: a hosts file has an address twice, and the client takes one node for two. */
@@ -422,6 +503,10 @@ int main(void)
 		TEST(test_an_address_that_does_not_answer_is_left),
 		TEST(test_an_address_that_does_not_greet_leaves_time_for_the_next),
 		TEST(test_the_address_of_a_waiter_gets_the_pings),
+		TEST(test_all_waiters_leave_an_address_that_hangs),
+		TEST(test_a_refused_request_does_not_borrow_at_the_same_address),
+		TEST(test_the_last_address_leaves_time_for_a_second_round),
+		TEST(test_the_threads_of_one_address_get_no_commands_of_another),
 		TEST(test_an_address_counts_once),
 		TEST(test_one_address_is_dialled_anew_while_tcp_gets_no_answer),
 		TEST(test_one_address_keeps_its_time_to_greet),
