@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -48,31 +49,27 @@ static void wait_begin(struct members *m, uint64_t now_ns)
 {
 	m->change.phase = CHANGE_WAIT;
 	m->change.refusals = 0;
-	m->change.progress = 0;
+	memset(m->change.progress, 0, sizeof m->change.progress);
 	be_patient(m, now_ns);
 }
 
 /* ---- the wait before a step, and after the last one ---- */
 
-static uint64_t progress_of(const struct members *m, const struct member *nodes, unsigned n)
+/* Gives the wait more time if one of @nodes has come further than it was before. */
+static void note_progress(
+	struct members *m, uint64_t now_ns, const struct member *nodes, unsigned n)
 {
 	const struct membership *c = &m->reg.committed;
-	uint64_t sum = 0;
 	for (unsigned i = 0; i < n; i++) {
 		const struct members_peer *p = &m->peers[nodes[i].id];
-		if (!p->linked || p->epoch != c->epoch)
+		uint32_t *most = &m->change.progress[nodes[i].id];
+		uint32_t reached = 1 + (p->moved_epoch == c->epoch);
+		reached += p->synced_epoch == c->masters_epoch ? c->slots + 1U : p->slots_in_sync;
+		if (!p->linked || p->epoch != c->epoch || reached <= *most)
 			continue;
-		sum += 1 + (p->moved_epoch == c->epoch);
-		sum += p->synced_epoch == c->masters_epoch ? c->slots + 1U : p->slots_in_sync;
+		*most = reached;
+		be_patient(m, now_ns);
 	}
-	return sum;
-}
-
-static uint64_t progress(const struct members *m)
-{
-	const struct membership *c = &m->reg.committed;
-	return progress_of(m, c->masters, c->n_masters) +
-	       progress_of(m, c->replicas, c->n_replicas);
 }
 
 /* NOQUORUM if too few masters could vote on the change: they are away, or they abstain. */
@@ -89,7 +86,6 @@ static void round_begin(struct members *m, uint64_t now_ns, struct step step);
 static bool wait_advance(struct members *m, uint64_t now_ns)
 {
 	struct change *c = &m->change;
-	uint64_t reached = progress(m);
 	struct step next = plan_next(m, &m->reg.committed, &c->target);
 	struct obstacle o = plan_obstacle(m, &c->target, next, c->last);
 	if (o.kind == OBSTACLE_NONE) {
@@ -99,10 +95,8 @@ static bool wait_advance(struct members *m, uint64_t now_ns)
 			round_begin(m, now_ns, next);
 		return true;
 	}
-	if (reached > c->progress) {
-		c->progress = reached;
-		be_patient(m, now_ns);
-	}
+	note_progress(m, now_ns, m->reg.committed.masters, m->reg.committed.n_masters);
+	note_progress(m, now_ns, m->reg.committed.replicas, m->reg.committed.n_replicas);
 	if (now_ns < c->patience_ns)
 		return false;
 	char what[OBSTACLE_TEXT_MAX_BYTES], error[MEMBERS_ERROR_MAX_BYTES];

@@ -75,7 +75,7 @@ struct change {
 	struct node_set answered;  /* promised, or accepted */
 	struct node_set voted;     /* those of them who do not abstain as the old masters */
 	unsigned refusals;         /* one after the other */
-	uint64_t progress;         /* most that was reached in this wait */
+	uint32_t progress[NODES];  /* most that each node has reached in this wait */
 	uint64_t patience_ns;      /* when it ends */
 	uint64_t due_ns;           /* ask again, or end of the back-off */
 	bool over;                 /* with `error`, not yet told */

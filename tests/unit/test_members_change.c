@@ -354,6 +354,24 @@ static void test_members_wait_for_a_replica_that_gets_on(void **state)
 	assert_result(1, "");
 }
 
+/* Danger: a replica that goes away hides the progress of the new master. */
+static void test_members_count_the_progress_of_each_node(void **state)
+{
+	world(3, 1, 5);
+	w.slow[5] = true;
+	begin(1, "\1\2\3\5", NULL);
+	settle();
+	later(SEC);
+	down(4);
+	for (uint16_t slots = 1; slots < 30; slots++) {
+		members_slots(w.m[1], 5, slots);
+		later(SEC);
+	}
+	w.slow[5] = false;
+	later(100 * MS);
+	assert_result(1, "");
+}
+
 static void test_members_nothing_begins_before_the_gate(void **state)
 {
 	(void)state;
@@ -569,6 +587,7 @@ int main(void)
 		cmocka_unit_test(test_members_longer_leases_wait_for_who_cannot_follow),
 		cmocka_unit_test(test_members_gate),
 		cmocka_unit_test(test_members_wait_for_a_replica_that_gets_on),
+		cmocka_unit_test(test_members_count_the_progress_of_each_node),
 		cmocka_unit_test(test_members_nothing_begins_before_the_gate),
 		cmocka_unit_test(test_members_ok_needs_all_masters),
 		cmocka_unit_test(test_members_who_comes_must_be_there),
