@@ -298,7 +298,8 @@ static void test_collector_locks_one_after_the_other(void **state)
 	answer("second");
 	pass_ms(1);
 	assert_int_equal(q[1].state, COLLECT_DONE);
-	assert_true(bytes_eq(bytes_of(q[1].reply.data, q[1].reply.len), bytes_str("second")));
+	assert_int_equal(q[1].reply.len, strlen("second"));
+	assert_memory_equal(q[1].reply.data, "second", q[1].reply.len);
 	pass_ms(10);
 	pass_ms(3000);
 	assert_int_equal(q[2].state, COLLECT_TIMEOUT);
