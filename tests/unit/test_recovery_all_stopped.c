@@ -33,7 +33,7 @@ static void stop(struct fixture *f, unsigned first, unsigned last)
 	}
 }
 
-static void start(struct fixture *f, unsigned masters, unsigned apart_ms)
+static void restore(struct fixture *f, unsigned masters)
 {
 	for (unsigned id = 1; id <= masters; id++) {
 		struct bytes rest = bytes_of(saved[id].entries.data, saved[id].entries.len);
@@ -42,6 +42,11 @@ static void start(struct fixture *f, unsigned masters, unsigned apart_ms)
 		while (sync_entry_decode(&rest, &held) == 0)
 			assert_true(engine_restore(f->node[id].engine, &held));
 	}
+}
+
+static void start(struct fixture *f, unsigned masters, unsigned apart_ms)
+{
+	restore(f, masters);
 	for (unsigned id = 1; id <= masters; id++) {
 		fixture_activate(f, id, saved[id].top_n);
 		fixture_run_ms(f, apart_ms);
@@ -131,7 +136,7 @@ static void master_that_is_added_again_doubts_no_old_lock(void **state)
 
 /* The last master has stopped before the grants, the others before their CONFIRMs. With many slots
  * each order of a comparison occurs. */
-static void stop_before_confirms(unsigned masters, unsigned voters, unsigned repaired)
+static struct fixture *stop_before_confirms(unsigned masters, unsigned voters)
 {
 	struct fixture *f = fixture_new(masters, NULL);
 	fixture_run_ms(f, 1000);
@@ -143,6 +148,12 @@ static void stop_before_confirms(unsigned masters, unsigned voters, unsigned rep
 		(void)fixture_lock(f, 1, key, "holder", TTL_MS);
 	stop(f, 1, masters - 1);
 	fixture_let_go(f);
+	return f;
+}
+
+static void assert_repairs(unsigned masters, unsigned voters, unsigned repaired)
+{
+	struct fixture *f = stop_before_confirms(masters, voters);
 	start(f, masters, 0);
 	for (unsigned id = 1; id <= masters; id++)
 		fixture_missed(f, id);
@@ -155,15 +166,69 @@ static void stop_before_confirms(unsigned masters, unsigned voters, unsigned rep
 /* Danger: it stays on a bare majority, and the next restart costs its holder the lock. */
 static void lock_whose_confirm_came_too_late_is_repaired(void **state)
 {
-	stop_before_confirms(3, 2, KEYS);
-	stop_before_confirms(4, 3, KEYS);
-	stop_before_confirms(5, 3, KEYS);
+	assert_repairs(3, 2, KEYS);
+	assert_repairs(4, 3, KEYS);
+	assert_repairs(5, 3, KEYS);
 }
 
 /* Danger: a failed attempt gets a majority, and shuts the key for its lease. */
 static void promise_of_half_the_masters_is_not_repaired(void **state)
 {
-	stop_before_confirms(4, 2, 0);
+	assert_repairs(4, 2, 0);
+}
+
+/* Danger: the repair asks again later, and has forgotten that promises count. */
+static void promises_are_repaired_if_a_master_votes_late(void **state)
+{
+	struct fixture *f = stop_before_confirms(3, 2);
+	restore(f, 3);
+	fixture_activate(f, 3, saved[3].top_n);
+	fixture_activate(f, 2, saved[2].top_n);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 600);
+	fixture_activate(f, 1, saved[1].top_n);
+	fixture_run_ms(f, 5000);
+	assert_int_equal(fixture_stats(f, 3).healed, KEYS);
+	fixture_free(f);
+}
+
+/* Danger: the doubt has a repair already, which counts no promises. */
+static void promises_of_a_majority_settle_a_doubt(void **state)
+{
+	struct fixture *f = fixture_new(5, NULL);
+	fixture_run_ms(f, 1000);
+	fixture_lose(f, 4, 0, MSG_CONFIRM);
+	fixture_lose(f, 4, 1, MSG_TRYLOCK);
+	fixture_lose(f, 4, 5, MSG_TRYLOCK);
+	for (char key[] = "a"; key[0] < 'a' + KEYS; key[0]++)
+		(void)fixture_lock(f, 4, key, "holder", TTL_MS);
+	stop(f, 1, 5);
+	fixture_let_go(f);
+	start(f, 4, 0);
+	fixture_restart(f, 5);
+	fixture_resync(f, 5);
+	fixture_run_ms(f, 15000);
+	assert_int_equal(fixture_stats(f, 5).shadows, 0);
+	assert_int_equal(fixture_stats(f, 5).leases + fixture_stats(f, 5).promises, KEYS);
+	fixture_free(f);
+}
+
+/* Danger: comparisons follow each other until the promise runs out. */
+static void promise_of_a_dead_master_holds_up_no_comparison(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_run_ms(f, 1000);
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_lose_reply(f, 2, 1, MSG_TRYLOCK);
+	(void)fixture_lock(f, 1, "k", "holder", TTL_MS);
+	fixture_run_ms(f, 600);
+	fixture_crash(f, 1);
+	fixture_let_go(f);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 1000);
+	assert_int_equal(fixture_stats(f, 2).promises, 1);
+	assert_false(fixture_stats(f, 3).comparing);
+	fixture_free(f);
 }
 
 int main(void)
@@ -171,6 +236,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lock_whose_confirm_came_too_late_is_repaired),
 		cmocka_unit_test(promise_of_half_the_masters_is_not_repaired),
+		cmocka_unit_test(promises_are_repaired_if_a_master_votes_late),
+		cmocka_unit_test(promises_of_a_majority_settle_a_doubt),
+		cmocka_unit_test(promise_of_a_dead_master_holds_up_no_comparison),
 		cmocka_unit_test(copy_of_a_former_master_is_no_report),
 		cmocka_unit_test(saved_copy_shuts_no_key_of_three),
 		cmocka_unit_test(saved_copy_shuts_no_key_of_five),

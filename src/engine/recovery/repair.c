@@ -266,13 +266,16 @@ static bool worth_it(const struct engine *e, const struct sync_entry *s)
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 {
 	CHECK_SLOW(slot_votes(e, slot_of(e, hash)));
-	if (!worth_it(e, s))
+	bool promised = s->flags & SYNC_UNCONFIRMED;
+	if (!worth_it(e, s) || (promised && count_bits(e->masters.links_up) < e->masters.majority))
 		return;
 	uint32_t ref = lease_find(e, hash, s->key);
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
 		return;
 	struct repair *h = repair_of(e, hash, s->key);
-	if (h != NULL && (s->flags & SYNC_UNCONFIRMED))
+	if (h != NULL && h->found.n == 0)
+		h->found = s->uid;
+	if (h != NULL && promised)
 		return; /* it may be a rival of the lock that is being repaired */
 	if (h != NULL)
 		h->again = true; /* it may be of a later lock than this report */
@@ -284,6 +287,7 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	h->of_pass = true;
 	if (h->state == REPAIR_WAIT || h->state == REPAIR_ASK)
 		return;
+	h->found = s->uid;
 	h->state = REPAIR_LATER;
 	h->uid = s->uid;
 	h->rival = false;
@@ -314,7 +318,7 @@ static void ask(struct engine *e, struct repair *h, enum repair_state state)
 	h->round++;
 	h->asked = e->masters.links_up;
 	h->answered = 0;
-	h->reports = h->promises = 0;
+	h->reports = h->holders = 0;
 	h->unsaid = false;
 	h->end_ns = 0;
 	if (count_bits(h->asked) < e->masters.blocking) {
@@ -345,12 +349,12 @@ static void checked(struct engine *e, struct repair *h, const struct sync_entry 
 	if (!worth_it(e, s))
 		return;
 	bool promised = s->flags & SYNC_UNCONFIRMED;
-	if (promised && (!h->of_pass || h->uid.n == 0))
+	h->holders += ballot_eq(s->uid, h->found);
+	if (promised && h->holders < e->masters.majority)
 		return;
 	h->uid = s->uid;
-	h->promises += promised;
 	h->reports += !promised;
-	if (h->reports >= e->masters.blocking || h->reports + h->promises >= e->masters.majority)
+	if (h->reports >= e->masters.blocking || h->holders >= e->masters.majority)
 		stop_voting(e, h);
 }
 

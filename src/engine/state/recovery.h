@@ -99,6 +99,7 @@ struct repair {
 	uint64_t end_ns;         /* ASK: the latest end that was reported */
 	uint64_t released_n;     /* of the latest instance whose RELEASE has come meanwhile */
 	uint64_t hash;
+	struct ballot found; /* a comparison has met this instance: its promises count, too */
 	struct ballot uid;
 	uint32_t block; /* the key, arena */
 	uint32_t round; /* counts questions: answers to older ones are not ours */
@@ -106,11 +107,11 @@ struct repair {
 	uint16_t key_bytes;
 	uint16_t asked, answered;
 	uint8_t state;
-	bool again;       /* another lock may have been granted since it asked */
-	uint8_t reports;  /* CHECK: of a lock */
-	uint8_t promises; /* CHECK: of the same instance, unconfirmed */
-	uint8_t tries;    /* CHECK */
-	bool unsaid;      /* CHECK: a master could not report */
+	bool again;      /* another lock may have been granted since it asked */
+	uint8_t reports; /* CHECK: of a lock */
+	uint8_t holders; /* CHECK: of `found`, as a lock or a promise */
+	uint8_t tries;   /* CHECK */
+	bool unsaid;     /* CHECK: a master could not report */
 	bool of_pass;
 	bool rival; /* LATER: enough others hold it, but this master has promised it to a rival */
 };
