@@ -259,6 +259,13 @@ static void on_taken(struct engine *e, uint64_t tag)
 		lock_taken(e, op);
 }
 
+static void on_regrant(struct engine *e, uint64_t tag)
+{
+	struct op *op = op_waiting(e, tag);
+	if (op != NULL && op->state == OPS_LOCK_GRANTED)
+		lock_regrant(e, op);
+}
+
 /* What is no vote, nor an answer to one. Cold: inlined among the votes it would take registers from
  * them. */
 __attribute__((cold)) static void on_seldom_msg(struct engine *e, uint8_t from, const struct msg *m)
@@ -407,6 +414,9 @@ void engine_step(
 		break;
 	case EV_TAKEN:
 		on_taken(e, ev->taken_tag);
+		break;
+	case EV_REGRANT:
+		on_regrant(e, ev->taken_tag);
 		break;
 	case EV_MSG:
 		note_sender(e, ev->msg.from);

@@ -25,6 +25,7 @@ struct clients *clients_new(struct shard *s)
 	list_init(&c->strangers);
 	list_init(&c->corked);
 	list_init(&c->reserved);
+	list_init(&c->held_new);
 	list_init(&c->held);
 	list_init(&c->sweep);
 	uint64_t max = (uint64_t)s->cfg.engine.max_ops + CALLS_SPARE;

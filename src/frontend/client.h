@@ -226,8 +226,8 @@ struct clients {
 	uint64_t denied[DENIALS];
 	struct audit audits[AUDITS_MAX];
 	char label[CLIENT_NAME_MAX_BYTES];
-	struct list held;  /* presence.c: grants, struct held */
-	bool held_is_new;  /* presence_work() has not seen one of them yet */
+	struct list held_new, held; /* presence.c: grants, before and after the first look */
+	uint64_t look_mclk;         /* the latest look that is due at one of them */
 	struct list sweep; /* presence.c: all connections, the next one to be looked at first */
 	uint64_t sweep_mclk;
 	uint32_t sweep_left, probed;

@@ -687,9 +687,11 @@ void client_mail(struct shard *s, unsigned from, uint16_t type, const void *body
 		shard_step(s, &ev);
 		break;
 	}
-	case MAIL_TAKEN: {
+	case MAIL_TAKEN:
+	case MAIL_REGRANT: {
 		CHECK(bytes == sizeof(uint64_t));
-		struct event ev = {.type = EV_TAKEN, .taken_tag = get_u64(body)};
+		struct event ev = {.type = type == MAIL_TAKEN ? EV_TAKEN : EV_REGRANT,
+			.taken_tag = get_u64(body)};
 		shard_step(s, &ev);
 		break;
 	}

@@ -5,7 +5,8 @@
  * nothing: the client may have read it, and only its packets are lost. So the answer is held back
  * while the machine has been silent for longer than a living one can be, and until it is heard
  * again. A grant that was never sent is believed by nobody: the engine takes it back by ABORT,
- * which spares a client that has taken up the same lock elsewhere by its value.
+ * which spares a client that has taken up the same lock elsewhere by its value. A grant that has
+ * lost half of its lease meanwhile is not sent either: the engine tries again.
  *
  * A waiter is a suspect after more than two seconds of silence. One whose machine died just before
  * its turn keeps the lock for its lease, as a holder that dies does.
@@ -22,17 +23,20 @@
 
 enum {
 	SWEEP_MS = 1000,
-	SWEEP_CONNS = 64, /* in one loop */
-	PROBED_MS = 1000, /* whose command waits for so long is probed, every second */
-	ALIVE_MS = 2200,  /* silence of a living machine: two seconds when a probe was lost */
-	GONE_MS = 4000,
-	LOOK_MS = 20,
+	SWEEP_CONNS = 64,  /* in one loop */
+	PROBED_MS = 1000,  /* whose command waits for so long is probed, every second */
+	ALIVE_MS = 2200,   /* silence of a living machine: two seconds when a probe was lost */
+	GONE_MS = 4300,    /* the answer to the fourth probe has had its time */
+	LOOK_MS = 20,      /* between two looks at one grant */
+	LOOKS_PER_MS = 32, /* at all grants of a thread: each look is a system call */
 };
 
 /* A grant that is not answered yet. */
 struct held {
 	struct list all;
 	struct call *call;
+	uint64_t since_fast_ns;
+	uint64_t look_mclk; /* of the next look, in the order of clients.held; 0: it has had none */
 	struct result result;
 };
 
@@ -160,9 +164,8 @@ bool presence_hold(struct shard *s, struct call *call, const struct result *r)
 	if (h == NULL)
 		return false;
 	CHECK(call->held == NULL);
-	*h = (struct held){.call = call, .result = *r};
-	list_add_tail(&s->clients->held, &h->all);
-	s->clients->held_is_new = true;
+	*h = (struct held){.call = call, .since_fast_ns = s->now.fast, .result = *r};
+	list_add_tail(&s->clients->held_new, &h->all);
 	call->held = h;
 	return true;
 }
@@ -176,15 +179,44 @@ void presence_forget(struct call *call)
 	call->held = NULL;
 }
 
+static bool is_too_old(const struct shard *s, const struct held *h)
+{
+	uint64_t held_ns = s->now.fast - h->since_fast_ns;
+	return h->result.elapsed_ns + 2 * held_ns > h->result.valid_ms * MS;
+}
+
+static void ask_for_another_grant(struct shard *s, struct call *call)
+{
+	uint64_t tag = call_tag(s, call);
+	presence_forget(call);
+	if (client_is_ending(s, call->conn))
+		call_refuse_wait(s, call);
+	else if (call->shard != s->cfg.index)
+		put_u64(mailbox_put(s->mail, call->shard, MAIL_REGRANT, sizeof tag), tag);
+	else
+		shard_step(s, &(struct event){.type = EV_REGRANT, .taken_tag = tag});
+}
+
+static void look_later(struct shard *s, struct held *h)
+{
+	struct clients *c = s->clients;
+	uint64_t due = s->now.mclk + LOOK_MS * MS, free_at = c->look_mclk + MS / LOOKS_PER_MS;
+	h->look_mclk = c->look_mclk = due > free_at ? due : free_at;
+	list_move_tail(&c->held, &h->all);
+}
+
 /* Answer, or give back, or wait. */
 static void settle(struct shard *s, struct held *h)
 {
 	struct call *call = h->call;
 	struct client_conn *conn = call->conn;
-	if (conn->closing)
-		return; /* calls_abandon() gives the lock back */
+	if (conn->closing) {
+		list_remove(&h->all); /* calls_abandon() gives the lock back */
+		return;
+	}
 	uint64_t silent = silent_ns(s, conn);
 	if (silent >= ALIVE_MS * MS && !conn->link->unheard) {
+		look_later(s, h);
 		probe(s, conn, true);
 		if (is_gone(s, conn, silent)) {
 			sweep_all_threads(s, call->awaited_key);
@@ -194,10 +226,20 @@ static void settle(struct shard *s, struct held *h)
 		}
 		return;
 	}
+	if (h->look_mclk != 0 && is_too_old(s, h)) {
+		ask_for_another_grant(s, call);
+		return;
+	}
 	struct result r = h->result;
 	presence_forget(call);
 	call_taken(s, call, !conn->link->unheard);
 	call_finish(s, call, &r);
+}
+
+static uint64_t next_look_mclk(const struct clients *c)
+{
+	return list_empty(&c->held) ? UINT64_MAX
+				    : container_of(c->held.next, const struct held, all)->look_mclk;
 }
 
 void presence_work(struct shard *s)
@@ -205,26 +247,25 @@ void presence_work(struct shard *s)
 	struct clients *c = s->clients;
 	struct list now;
 	list_init(&now);
-	c->held_is_new = false;
-	if (!list_empty(&c->held)) {
-		list_add_tail(&c->held, &now);
-		list_remove(&c->held);
+	if (!list_empty(&c->held_new)) {
+		list_add_tail(&c->held_new, &now);
+		list_remove(&c->held_new);
 	}
-	while (!list_empty(&now)) {
-		struct held *h = container_of(now.next, struct held, all);
-		list_move_tail(&c->held, &h->all);
-		settle(s, h);
-	}
+	while (!list_empty(&now))
+		settle(s, container_of(now.next, struct held, all));
+	for (unsigned i = 0; i < SWEEP_CONNS && next_look_mclk(c) <= s->now.mclk; i++)
+		settle(s, container_of(c->held.next, struct held, all));
 	sweep(s);
 }
 
 uint64_t presence_wait_ns(const struct shard *s)
 {
 	const struct clients *c = s->clients;
-	if (c->sweep_left > 0)
+	uint64_t look_mclk = next_look_mclk(c);
+	if (c->sweep_left > 0 || !list_empty(&c->held_new) || look_mclk <= s->now.mclk)
 		return 0;
 	if (!list_empty(&c->held))
-		return c->held_is_new ? 0 : LOOK_MS * MS;
+		return look_mclk - s->now.mclk + MS; /* one loop takes the looks of a millisecond */
 	if (!has_to_sweep(c))
 		return UINT64_MAX;
 	return c->sweep_mclk > s->now.mclk ? c->sweep_mclk - s->now.mclk : 0;

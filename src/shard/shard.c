@@ -197,6 +197,7 @@ static void deliver(struct shard *s, unsigned from, uint16_t type, const void *b
 	case MAIL_CANCEL:
 	case MAIL_END_WAIT:
 	case MAIL_TAKEN:
+	case MAIL_REGRANT:
 	case MAIL_DEAD_WAITER:
 		client_mail(s, from, type, body, bytes);
 		break;

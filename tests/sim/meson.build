@@ -53,6 +53,8 @@ test('sim_at_once', sim, args: ['--nodes', '1', '--level', 'shard', '--twice', '
     suite: 'sim', timeout: 300)
 test('sim_shorten', sim, args: ['--level', 'engine', '--shorten', '--seed', '1', '--runs', '50', '--events', '20000'],
     suite: 'sim', timeout: 300)
+test('sim_regrants', sim, args: ['--level', 'engine', '--regrants', '--seed', '1', '--runs', '15', '--events', '20000'],
+    suite: 'sim', timeout: 300)
 test('sim_observers', sim, args: ['--level', 'engine', '--observers', '--seed', '1', '--runs', '30', '--events', '20000'],
     suite: 'sim', timeout: 300)
 test('sim_room', sim, args: ['--level', 'engine', '--sizes', '--full', '--seed', '1', '--runs', '15', '--events', '20000'],

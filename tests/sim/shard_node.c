@@ -511,6 +511,7 @@ void shard_event(struct world *w, unsigned id, const struct event *ev)
 	case EV_MSGS:
 	case EV_TICK:
 	case EV_TAKEN:
+	case EV_REGRANT:
 	case EV_END_WAIT:
 	case EV_MISSED:
 	case EV_CONFIG:

@@ -46,6 +46,7 @@ static const char help[] =
 	"  --mixed          some nodes run the first release, until they are upgraded (at level "
 	"engine)\n"
 	"  --observers      every key is observed at every node\n"
+	"  --regrants       waiters drop grants as too old, and wait on (at level engine)\n"
 	"  --redlock        releases are those of Redlock clients (at level engine)\n"
 	"  --shorten        holders also ask for a lease that ends earlier (at level engine)\n"
 	"  --sizes          values of many sizes, and reports of several pages (at level engine)\n"
@@ -116,7 +117,7 @@ static void parse(struct options *o, int argc, char **argv)
 		{"mutant", 1, NULL, 'm'}, {"churn", 1, NULL, 'c'}, {"list-mutants", 0, NULL, 'L'},
 		{"drill", 1, NULL, 'D'}, {"redlock", 0, NULL, 'R'}, {"shorten", 0, NULL, 'S'},
 		{"mixed", 0, NULL, 'M'}, {"twice", 0, NULL, '2'}, {"sizes", 0, NULL, 'z'},
-		{"full", 0, NULL, 'f'}, {"help", 0, NULL, 'H'}, {0}};
+		{"full", 0, NULL, 'f'}, {"regrants", 0, NULL, 'G'}, {"help", 0, NULL, 'H'}, {0}};
 	int c;
 	*o = (struct options){.seed = 1, .runs = 1, .events = 100000, .trace_lines = 30};
 	while ((c = getopt_long(argc, argv, "", names, NULL)) != -1) {
@@ -148,6 +149,8 @@ static void parse(struct options *o, int argc, char **argv)
 			o->mixed = true;
 		else if (c == 'R')
 			o->redlock = true;
+		else if (c == 'G')
+			o->regrants = true;
 		else if (c == 'S')
 			o->shorten = true;
 		else if (c == 'z')

@@ -22,6 +22,10 @@ void shard_step(struct shard *s, const struct event *ev)
 		w.taken_tag = ev->taken_tag;
 		return;
 	}
+	if (ev->type == EV_REGRANT) {
+		w.regrants++;
+		return;
+	}
 	assert_int_equal(ev->type, EV_OP);
 	assert_true(w.n_ops < OPS);
 	assert_true(ev->op.hash == hash_bytes(ev->op.key));
@@ -149,6 +153,7 @@ static void op_probe(struct env *env, struct link *link, bool on)
 static uint64_t op_silent_ns(struct env *env, const struct link *link)
 {
 	(void)env;
+	w.looks++;
 	return container_of(link, struct wire, link)->silent_ns;
 }
 
@@ -277,8 +282,10 @@ void turns(unsigned n)
 
 void pass_ms(uint64_t ms)
 {
-	for (unsigned i = 0; i < THREADS; i++)
+	for (unsigned i = 0; i < THREADS; i++) {
 		w.sh[i].now.mclk += ms * 1000000;
+		w.sh[i].now.fast += ms * 1000000;
+	}
 }
 
 /* Shards let go of the old table at once. */

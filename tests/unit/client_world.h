@@ -44,7 +44,8 @@ struct world {
 	unsigned n_ops; /* ever started */
 	unsigned cancelled, ended_waits;
 	uint64_t cancel_tag;
-	unsigned taken;
+	unsigned taken, regrants;
+	unsigned looks; /* at the silence of a connection */
 	uint64_t taken_tag;
 	unsigned prefetched;   /* keys */
 	bool defer;            /* leave operations unanswered */

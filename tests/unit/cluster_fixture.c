@@ -552,6 +552,13 @@ void fixture_taken(struct fixture *f, unsigned id, uint64_t tag)
 	fixture_settle(f);
 }
 
+void fixture_regrant(struct fixture *f, unsigned id, uint64_t tag)
+{
+	f->results[fixture_result(f, tag) - f->results].r.tag = 0;
+	step(f, id, &(struct event){.type = EV_REGRANT, .taken_tag = tag});
+	fixture_settle(f);
+}
+
 void fixture_msg(struct fixture *f, unsigned from, unsigned to, struct msg m)
 {
 	if (m.type != MSG_REPLY) /* a reply has no key */

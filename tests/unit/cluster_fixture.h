@@ -151,6 +151,8 @@ void fixture_status(struct fixture *f, unsigned id, enum node_status status);
 void fixture_ceiling(struct fixture *f, unsigned id, uint64_t n);
 void fixture_cancel(struct fixture *f, unsigned id, uint64_t tag);
 void fixture_end_wait(struct fixture *f, unsigned id, uint64_t tag);
+/* The grant is dropped, and another reply is to come (EV_REGRANT). */
+void fixture_regrant(struct fixture *f, unsigned id, uint64_t tag);
 /* The result has reached whoever asked (EV_TAKEN). */
 void fixture_taken(struct fixture *f, unsigned id, uint64_t tag);
 /* A message out of nowhere. */

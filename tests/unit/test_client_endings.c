@@ -197,6 +197,13 @@ static const char *grant_after_silence(struct wire **ret, unsigned thread, uint6
 	return key;
 }
 
+/* A grant that is held back is looked at every 20 ms. */
+static void next_look(void)
+{
+	pass_ms(21);
+	turns(3);
+}
+
 static void test_ending_living_waiter_is_answered_at_once(void **state)
 {
 	(void)state;
@@ -221,15 +228,76 @@ static void test_ending_silent_waiter_is_answered_when_heard(void **state)
 		struct wire *x;
 		w.taken = 0;
 		(void)grant_after_silence(&x, thread, 2500);
-		pass_ms(1000);
+		pass_ms(400);
 		turns(2);
 		expect(x, "");
 		assert_int_equal(w.taken, 0);
 		x->silent_ns = 0;
-		turns(2);
+		next_look();
 		expect_has(x, "valid-ms");
 		assert_int_equal(w.taken, 1);
 	}
+}
+
+/* Danger: a waiter that comes back is told of a lock that another client holds by then. */
+static void test_ending_silent_waiter_gets_no_old_grant(void **state)
+{
+	for (unsigned thread = 0; thread < 2; thread++) {
+		struct wire *x;
+		w.taken = w.regrants = 0;
+		const char *key = grant_after_silence(&x, thread, 2500);
+		pass_ms(granted.valid_ms / 2);
+		x->silent_ns = 0;
+		next_look();
+		expect(x, "");
+		assert_int_equal(w.regrants, 1);
+		w.ops[w.n_ops - 1].used = true;
+		complete(key, granted);
+		turns(3);
+		expect_has(x, "valid-ms");
+		assert_int_equal(w.taken, 1);
+	}
+}
+
+/* Danger: the engine has ignored the end of that wait, and a new attempt outlasts the stop. */
+static void test_ending_old_grant_is_given_back_at_a_stop(void **state)
+{
+	struct wire *x;
+	(void)grant_after_silence(&x, 0, 2500);
+	pass_ms(granted.valid_ms);
+	x->silent_ns = 0;
+	stop_node();
+	next_look();
+	expect(x, DRAINING);
+	assert_int_equal(w.regrants, 0);
+	assert_int_equal(w.cancelled, 1);
+}
+
+/* Danger: each loop makes a system call for each grant, and all clients of the thread wait. */
+static void test_ending_many_held_grants_take_few_looks(void **state)
+{
+	enum { GRANTS = 2000, LOOPS = 100 };
+	struct wire *x = dial(0);
+	w.defer = true;
+	say(x, "HELLO 3");
+	for (unsigned i = 0; i < GRANTS; i++) {
+		say(x, with("LOCK $ v 100 WAIT 100000 ASYNC", key_of(0, "k")));
+		turn();
+		forget(x);
+	}
+	pass_ms(3000);
+	x->silent_ns = UINT64_C(3000) * 1000000;
+	for (unsigned i = 0; i < GRANTS; i++) {
+		op_on(key_of(0, "k"))->op.receipt = true;
+		complete(key_of(0, "k"), granted);
+	}
+	turn();
+	w.looks = 0;
+	for (unsigned i = 0; i < LOOPS; i++) {
+		pass_ms(1);
+		turn();
+	}
+	assert_in_range(w.looks, GRANTS, 32 * LOOPS);
 }
 
 static void test_ending_dead_waiter_gets_nothing(void **state)
@@ -279,7 +347,7 @@ static void test_ending_dead_waiters_of_a_key_leave_together(void **state)
 	pass_seconds(5);
 	assert_true(dead->open);
 	first->silent_ns = dead->silent_ns;
-	turns(2);
+	next_look();
 	assert_false(first->open || dead->open);
 	assert_int_equal(w.cancelled, 2);
 	assert_true(suspect->open && elsewhere->open);
@@ -301,7 +369,7 @@ static void test_ending_dead_waiters_leave_wherever_they_are(void **state)
 	say(several, "LOCK another v 100 WAIT 100000 ASYNC");
 	pass_seconds(5);
 	first->silent_ns = several->silent_ns = plain->silent_ns;
-	turns(3);
+	next_look();
 	assert_false(plain->open);
 	assert_false(several->open);
 }
@@ -312,7 +380,8 @@ static void test_ending_killed_suspect_gives_its_grant_back(void **state)
 	struct wire *x;
 	(void)grant_after_silence(&x, 0, 2500);
 	say(dial(0), "CLIENT KILL ID 100");
-	turns(3);
+	turn();
+	next_look();
 	expect_start(x, "-NOTREADY");
 	assert_int_equal(w.taken, 0);
 	assert_int_equal(w.cancelled, 1);
@@ -336,13 +405,13 @@ static void test_ending_new_grant_is_looked_at_before_the_loop_sleeps(void **sta
 	assert_true(clients_wait_ns(x->s) > 0);
 }
 
-/* Four seconds of silence, and more than two of them under probes. */
+/* Until the fourth probe can have its answer, and for more than two seconds under probes. */
 static void test_ending_silent_waiter_has_time_to_be_heard(void **state)
 {
 	(void)state;
 	struct wire *x;
 	log_set_level(LOG_ERROR);
-	(void)grant_after_silence(&x, 0, 3000);
+	(void)grant_after_silence(&x, 0, 4200);
 	pass_ms(2500);
 	turns(2);
 	assert_true(x->open);
@@ -579,6 +648,9 @@ int main(void)
 		TEST(test_ending_broken_connection_gets_nothing_new),
 		TEST(test_ending_living_waiter_is_answered_at_once),
 		TEST(test_ending_silent_waiter_is_answered_when_heard),
+		TEST(test_ending_silent_waiter_gets_no_old_grant),
+		TEST(test_ending_old_grant_is_given_back_at_a_stop),
+		TEST(test_ending_many_held_grants_take_few_looks),
 		TEST(test_ending_dead_waiter_gets_nothing),
 		TEST(test_ending_new_grant_is_looked_at_before_the_loop_sleeps),
 		TEST(test_ending_killed_client_is_answered),

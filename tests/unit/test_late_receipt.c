@@ -69,11 +69,53 @@ static void test_what_was_read_as_free_stays_free(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the promises of the dropped grant refuse the next attempt, or that has the old lease. */
+static void test_dropped_grant_is_followed_by_a_whole_lease(void **state)
+{
+	uint64_t tag;
+	struct fixture *f = granted_by_two(&tag);
+	struct result old = *fixture_reply(f, tag);
+	fixture_run_ms(f, LEASE_MS * 2 / 3);
+	fixture_regrant(f, 4, tag);
+	fixture_run_ms(f, 10);
+	assert_true(fixture_is_ok(f, tag));
+	assert_true(fixture_reply(f, tag)->token > old.token);
+	assert_true(fixture_reply(f, tag)->valid_ms >= old.valid_ms + LEASE_MS * 2 / 3);
+	fixture_free(f);
+}
+
+static void test_waiter_of_a_dropped_grant_waits_for_the_next_holder(void **state)
+{
+	uint64_t tag;
+	struct fixture *f = granted_by_two(&tag);
+	fixture_run_ms(f, HELD_BACK_MS);
+	fixture_lock_ok(f, 2, "k", "rival", 10000);
+	fixture_regrant(f, 4, tag);
+	fixture_run_ms(f, 500);
+	assert_null(fixture_result(f, tag));
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 2, "k", "rival")), OUT_OK);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
+static void test_dropped_grant_ends_a_wait_that_is_over(void **state)
+{
+	uint64_t tag;
+	struct fixture *f = granted_by_two(&tag);
+	fixture_run_ms(f, 15000);
+	fixture_regrant(f, 4, tag);
+	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_HELD);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_lock_that_ended_does_not_shut_the_key),
 		cmocka_unit_test(test_what_was_read_as_free_stays_free),
+		cmocka_unit_test(test_dropped_grant_is_followed_by_a_whole_lease),
+		cmocka_unit_test(test_waiter_of_a_dropped_grant_waits_for_the_next_holder),
+		cmocka_unit_test(test_dropped_grant_ends_a_wait_that_is_over),
 	};
 	return cmocka_run_group_tests_name("late_receipt", tests, NULL, NULL);
 }

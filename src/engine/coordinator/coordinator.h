@@ -45,6 +45,8 @@ void lock_leave(struct engine *e, struct op *op);
 void lock_voided(struct engine *e, struct op *op);
 /* The client has heard of the grant for which a receipt was wanted. */
 void lock_taken(struct engine *e, struct op *op);
+/* The client will not hear of that grant. It counts as a failed attempt, and the wait goes on. */
+void lock_regrant(struct engine *e, struct op *op);
 /* The EXTEND of an idempotent LOCK has ended with op->adopted. */
 void lock_adopted(struct engine *e, struct op *op);
 

@@ -596,6 +596,16 @@ void lock_voided(struct engine *e, struct op *op)
 	op_retry_later(e, op);
 }
 
+void lock_regrant(struct engine *e, struct op *op)
+{
+	CHECK(!op->orphan);
+	op->quorum_seen = 0;
+	op->refusal = OUT_HELD; /* if no other attempt tells more */
+	lock_voided(e, op);
+	if (e->now.fast_ns >= op->deadline_ns)
+		stop_waiting(e, op);
+}
+
 /* The client has gone away: leave the line; an attempt that runs is dealt with when it ends. */
 void lock_leave(struct engine *e, struct op *op)
 {

@@ -119,6 +119,7 @@ enum event_type {
 	EV_CEILING, /* ballots up to n are durable */
 	EV_TICK,    /* time passes: expiry, timeouts, answers that wait in line. Bounded work. */
 	EV_STOP,    /* the node is to stop: vote for no more locks; see engine_linger_ns() */
+	EV_REGRANT, /* instead of EV_TAKEN: the grant is too old, and another reply is to come */
 };
 
 struct engine_members {
@@ -142,8 +143,8 @@ struct event {
 	union {
 		struct op_request op;
 		uint64_t cancel_tag;
-		uint64_t wait_tag; /* EV_END_WAIT */
-		uint64_t taken_tag;
+		uint64_t wait_tag;  /* EV_END_WAIT */
+		uint64_t taken_tag; /* EV_TAKEN, EV_REGRANT */
 		struct {
 			uint8_t from; /* node id */
 			const struct msg *msg;
@@ -209,7 +210,7 @@ struct result {
 	bool sent;        /* NOQUORUM: something was sent */
 	union {
 		uint8_t event; /* OBSERVE: enum observed */
-		bool receipt;  /* LOCK: granted, and EV_TAKEN or EV_CANCEL has to follow */
+		bool receipt;  /* LOCK: granted; EV_TAKEN, EV_REGRANT or EV_CANCEL follows */
 	};
 	struct bytes value; /* READ*, WAITFOR, OBSERVE */
 	struct bytes client;

@@ -13,7 +13,7 @@ enum op_state {
 	OPS_LOCK_PARKED,  /* first of this node; waits until the queue owner wakes it, or a timer */
 	OPS_LOCK_QUEUED,  /* other waiters of this node are before it */
 	OPS_LOCK_ADOPTED, /* LOCK IDEMPOTENT: its EXTEND has ended */
-	OPS_LOCK_GRANTED, /* granted; until EV_TAKEN, or EV_CANCEL, which takes it back */
+	OPS_LOCK_GRANTED, /* granted; until EV_TAKEN. EV_CANCEL and EV_REGRANT take it back */
 	OPS_EXTEND,
 	OPS_PREPARE,
 	OPS_ACCEPT,

@@ -16,6 +16,7 @@ enum shard_mail {
 	MAIL_CANCEL,      /* u64 tag */
 	MAIL_END_WAIT,    /* u64 tag: it is to wait no longer */
 	MAIL_TAKEN,       /* u64 tag: the grant has reached its client's thread */
+	MAIL_REGRANT,     /* u64 tag: the grant has grown too old there */
 	MAIL_DEAD_WAITER, /* u8 awaited_key: the machine of one of its waiters is gone */
 	/* frontend/gather.c */
 	MAIL_GATHER,   /* a question to every shard */

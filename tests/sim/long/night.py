@@ -21,7 +21,7 @@ WAYS = (
     ("engine", "--nodes 3"), ("shard", "--nodes 3"), ("engine", "--nodes 5"), ("shard", "--nodes 5"),
     ("engine", "--nodes 4"), ("engine", "--churn yes"), ("engine", "--drill members"),
     ("engine", "--drill forgetful"), ("engine", "--drill routes"), ("shard", "--drill routes"),
-    ("engine", "--shorten"), ("engine", "--redlock"), ("engine", "--observers"),
+    ("engine", "--shorten"), ("engine", "--redlock"), ("engine", "--observers --regrants"),
     ("engine", "--mixed"), ("engine", "--mixed --drill routes"), ("engine", "--mixed --drill members"),
     ("shard", "--nodes 1"), ("engine", "--nodes 2"), ("engine", "--sizes --full"),
 )
