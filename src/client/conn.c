@@ -322,10 +322,12 @@ static void note_failure(struct conn *conn, enum locker_outcome failure, const c
 static int look_up_and_try(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
+	const struct node *node = &c->nodes[conn->node];
 
 	if (conn->direct)
 		return try_address(conn, direct_address(conn));
-	if (conn->lane == LANE_PULSE && pulse_address(c, &c->nodes[conn->node], &conn->peer)) {
+	if (conn->lane == LANE_PULSE && node->n_hosts > 1 && node->watched.bytes > 0) {
+		conn->peer = node->watched;
 		conn->next = NULL;
 		return try_address(conn, &(struct addrinfo){.ai_family = conn->peer.family,
 						 .ai_socktype = SOCK_STREAM,

@@ -79,7 +79,7 @@ struct node {
 	struct lookup *lookup;   /* under way */
 	size_t n_hosts;          /* nodes behind the name; 0: not known yet */
 	struct endpoint start;   /* a dial begins here, if the name still has this address */
-	struct endpoint watched; /* of the waiter for which the last ping went out */
+	struct endpoint watched; /* pings go to the address of this waiter; none without waiters */
 	struct timer pulse;
 	bool pinged; /* and has not answered yet */
 };
@@ -447,8 +447,6 @@ bool standing_push(struct conn *conn, const struct resp_value *v);
 
 /* Somebody waits at @node. */
 void pulse_begin(struct locker_client *c, struct node *node);
-/* True if the name has several nodes and a waiter: only the address *@ret can answer for that. */
-bool pulse_address(const struct locker_client *c, const struct node *node, struct endpoint *ret);
 void pulse_fire(struct locker_client *c, struct timer *t);
 
 /* ---- names ---- */

@@ -27,14 +27,6 @@ static struct conn *next_waiting(const struct locker_client *c, const struct nod
 	return NULL;
 }
 
-bool pulse_address(const struct locker_client *c, const struct node *node, struct endpoint *ret)
-{
-	if (node->n_hosts < 2 || node->watched.bytes == 0 || !next_waiting(c, node))
-		return false;
-	*ret = node->watched;
-	return true;
-}
-
 /* Directs the pings to the address of @waiting. */
 static void watch(struct locker_client *c, struct node *node, const struct conn *waiting)
 {
@@ -109,8 +101,10 @@ static void pulse_felt(struct locker_client *c, struct request *r, const struct 
 	node->pinged = false;
 	if (is_dead)
 		leave_watched_address(c, node);
-	if (c->closing || !next_waiting(c, node))
+	if (c->closing || !next_waiting(c, node)) {
+		node->watched.bytes = 0;
 		return;
+	}
 	if (reply->outcome == LOCKER_OK && c->n_nodes > 1)
 		(void)request_pulse(c, VERB_REACH, node, told_reach, NULL);
 	pulse_begin(c, node);
@@ -121,8 +115,10 @@ void pulse_fire(struct locker_client *c, struct timer *t)
 	struct node *node = container_of(t, struct node, pulse);
 	const struct conn *waiting = next_waiting(c, node);
 
-	if (!waiting)
+	if (!waiting) {
+		node->watched.bytes = 0;
 		return;
+	}
 	watch(c, node, waiting);
 	node->pinged = request_pulse(c, VERB_PING, node, pulse_felt, NULL) != NULL;
 	if (!node->pinged)
