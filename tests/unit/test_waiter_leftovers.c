@@ -258,9 +258,24 @@ static void refusal_without_a_majority_teaches_nothing(void **state)
 	assert_int_equal(sent[MSG_TRYLOCK], 1);
 }
 
+/* Danger: the loser of a race waits for a key that is held, and hears BUSY instead of null. */
+static void wait_behind_an_attempt_that_has_won_ends_as_held(void **state)
+{
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_delay_reply(f, 0, 1, MSG_TRYLOCK);
+	uint64_t winner = fixture_lock(f, 1, "k", "winner", TTL_MS);
+	uint64_t loser = fixture_lock_idempotent(f, 2, "k", "loser", TTL_MS, 3000);
+	fixture_run_ms(f, 50);
+	fixture_let_go(f);
+	assert_true(fixture_is_ok(f, winner));
+	assert_int_equal(fixture_await(f, loser), OUT_HELD);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(wait_behind_an_attempt_that_has_won_ends_as_held),
 		cmocka_unit_test(lock_without_wait_repeats_its_request),
 		cmocka_unit_test(own_master_is_asked_again),
 		cmocka_unit_test(promise_is_asked_about_soon),

@@ -549,6 +549,9 @@ static void stop_waiting(struct engine *e, struct op *op)
 	}
 	if (op->prev.n != 0)
 		abort_attempt(e, op, op->prev, masters_reachable(e, op->slot));
+	if (op->state == OPS_LOCK_PARKED && op->refusal == OUT_BUSY &&
+		lease_shown(e, op->hash, op_key(e, op)) != NULL)
+		op->refusal = OUT_HELD; /* the attempt that was in its way has won */
 	give_up(e, op, (enum outcome)op->refusal);
 }
 
