@@ -13,15 +13,20 @@ enum { LINGER_MS = 1770 /* T_wait + 3/4 T_att */ };
 
 /* The last master has promised the key to a rival when the winner's request comes. The masters
  * beyond a bare majority have, too. */
-static void race(struct fixture *f, const char *key)
+static void race_for(struct fixture *f, const char *key, uint32_t lease_ms)
 {
 	for (unsigned id = f->n / 2 + 2; id <= f->n; id++)
 		fixture_delay(f, 1, id, 0);
-	fixture_lock_ok(f, 1, key, "winner", LEASE_MS);
+	fixture_lock_ok(f, 1, key, "winner", lease_ms);
 	uint64_t rival = fixture_lock(f, f->n, key, "rival", LEASE_MS);
 	fixture_let_go(f);
 	assert_int_equal(fixture_outcome(f, rival), OUT_HELD);
 	assert_int_equal(fixture_stats(f, f->n).leases, 0);
+}
+
+static void race(struct fixture *f, const char *key)
+{
+	race_for(f, key, LEASE_MS);
 }
 
 static void linger(struct fixture *f, unsigned id)
@@ -49,6 +54,14 @@ static void winner_of_a_race_outlives_a_stop(void **state)
 		race(f, "k");
 		assert_outlives_the_stop_of_master_2(f, "winner");
 	}
+}
+
+/* Danger: the repair begins only after a renewal, and the master has stopped before it ends. */
+static void winner_with_a_lease_of_two_seconds_outlives_a_stop(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	race_for(f, "k", 2000);
+	assert_outlives_the_stop_of_master_2(f, "winner");
 }
 
 /* Master 3 asks about a lock that is over, and misses the next one before the last answer comes. */
@@ -218,6 +231,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(winner_of_a_race_outlives_a_stop),
+		cmocka_unit_test(winner_with_a_lease_of_two_seconds_outlives_a_stop),
 		cmocka_unit_test(lock_missed_during_a_question_is_repaired),
 		cmocka_unit_test(later_grant_ends_the_repair_before_it),
 		cmocka_unit_test(replica_follows_another_master),

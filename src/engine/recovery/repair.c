@@ -260,7 +260,7 @@ void repair_rival_gone(struct engine *e, uint64_t hash, struct bytes key)
 static bool worth_it(const struct engine *e, const struct sync_entry *s)
 {
 	return !(s->flags & SYNC_SHADOW) &&
-	       s->remaining_ns + s->held_ns >= e->wait_ns + 2 * e->attempt_ns;
+	       s->remaining_ns + s->held_ns >= e->wait_ns + e->attempt_ns * 3 / 4;
 }
 
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
