@@ -108,8 +108,13 @@ static void take_age(struct resp_value *reply, int64_t age_ms)
 {
 	struct resp_value *valid = (struct resp_value *)resp_map_get(reply, "valid-ms");
 
-	if (valid && valid->type == RESP_INT)
-		valid->num = valid->num > age_ms ? valid->num - age_ms : 0;
+	if (!valid || valid->type != RESP_INT)
+		return;
+	valid->num = valid->num > age_ms ? valid->num - age_ms : 0;
+	if (valid->num == 0)
+		(void)fputs("locker: the lease may be over already: choose a longer one, or use "
+			    "'locker run'\n",
+			stderr);
 }
 
 static int report(const struct options *o, const struct command *c, const struct reply *r)

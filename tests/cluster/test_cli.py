@@ -442,6 +442,12 @@ class NextNode(ClusterCase):
                 status, _, err = locker("release", self.key, "me", *more, nodes=nodes)
             self.assertEqual((status, b"with another value" in err), wanted)
 
+    def test_a_grant_that_has_run_out_comes_with_a_warning(self) -> None:
+        for valid_ms, warns in ((0, True), (60000, False)):
+            with Minority({"token": 1, "valid-ms": valid_ms, "quorum": 2, "votes": 2, "commits": 2}) as node:
+                status, _, err = locker("lock", self.key, "me", "60s", nodes=node.address)
+            self.assertEqual((status, b"may be over already" in err), (DONE, warns))
+
     def test_what_is_left_after_a_wait(self):
         with self.cluster[1].client() as client:
             self.assertGranted(client.cmd("LOCK", self.key, "other", 2000))
