@@ -192,6 +192,21 @@ static void promises_are_repaired_if_a_master_votes_late(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the comparison leaves the promises out, and no other one follows. */
+static void promises_are_repaired_if_a_link_comes_late(void **state)
+{
+	struct fixture *f = stop_before_confirms(3, 2);
+	start(f, 3, 0);
+	fixture_sever(f, 1, 3);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 600);
+	fixture_cut(f, 1, 3, false);
+	fixture_link(f, 1, 3, true);
+	fixture_run_ms(f, 5000);
+	assert_int_equal(fixture_stats(f, 3).healed, KEYS);
+	fixture_free(f);
+}
+
 /* Danger: the doubt has a repair already, which counts no promises. */
 static void promises_of_a_majority_settle_a_doubt(void **state)
 {
@@ -237,6 +252,7 @@ int main(void)
 		cmocka_unit_test(lock_whose_confirm_came_too_late_is_repaired),
 		cmocka_unit_test(promise_of_half_the_masters_is_not_repaired),
 		cmocka_unit_test(promises_are_repaired_if_a_master_votes_late),
+		cmocka_unit_test(promises_are_repaired_if_a_link_comes_late),
 		cmocka_unit_test(promises_of_a_majority_settle_a_doubt),
 		cmocka_unit_test(promise_of_a_dead_master_holds_up_no_comparison),
 		cmocka_unit_test(copy_of_a_former_master_is_no_report),

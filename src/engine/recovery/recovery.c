@@ -601,6 +601,10 @@ void recovery_link(struct engine *e, unsigned index, bool up)
 		e->recovery.jobs[i].pulls[index].due_ns = 0;
 	if (up && e->recovery.probe_free == 0)
 		e->recovery.probes_full_ns = e->now.slow_ns; /* its answers may free them */
+	if (up && e->recovery.left_promises) {
+		e->recovery.left_promises = false;
+		recovery_compare(e);
+	}
 	if (up)
 		recovery_look_at(e, e->now.slow_ns);
 }

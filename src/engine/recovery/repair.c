@@ -255,8 +255,7 @@ void repair_rival_gone(struct engine *e, uint64_t hash, struct bytes key)
 		stop_voting(e, h);
 }
 
-/* It will still be held when the heal is through: its lease is long enough, or is being extended.
- */
+/* True if the lock lasts longer than a repair. Its age counts, for a short lease may be renewed. */
 static bool worth_it(const struct engine *e, const struct sync_entry *s)
 {
 	return !(s->flags & SYNC_SHADOW) &&
@@ -267,8 +266,12 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 {
 	CHECK_SLOW(slot_votes(e, slot_of(e, hash)));
 	bool promised = s->flags & SYNC_UNCONFIRMED;
-	if (!worth_it(e, s) || (promised && count_bits(e->masters.links_up) < e->masters.majority))
+	if (!worth_it(e, s))
 		return;
+	if (promised && count_bits(e->masters.links_up) < e->masters.majority) {
+		e->recovery.left_promises = true;
+		return;
+	}
 	uint32_t ref = lease_find(e, hash, s->key);
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
 		return;

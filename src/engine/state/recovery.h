@@ -134,6 +134,7 @@ struct recovery {
 	bool forgetting;        /* RETIRED slots are to be emptied */
 	bool compare_wanted;    /* this master may have missed something */
 	bool comparing;
+	bool left_promises; /* a comparison had too few links to repair them; until the next link */
 	bool was_full; /* a repair has found no room in the table since this comparison began */
 	uint64_t mending_until_ns; /* slow clock: so long at most, the next change of the masters
 				    * waits for the comparison after the last one */
