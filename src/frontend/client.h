@@ -227,7 +227,7 @@ struct clients {
 	struct audit audits[AUDITS_MAX];
 	char label[CLIENT_NAME_MAX_BYTES];
 	struct list held_new, held; /* presence.c: grants, before and after the first look */
-	uint64_t look_mclk;         /* the latest look that is due at one of them */
+	uint64_t look_mclk;         /* the last look that is scheduled */
 	struct list sweep; /* presence.c: all connections, the next one to be looked at first */
 	uint64_t sweep_mclk;
 	uint32_t sweep_left, probed;

@@ -179,10 +179,11 @@ void presence_forget(struct call *call)
 	call->held = NULL;
 }
 
+/* Never at the first look: no other grant would be younger. */
 static bool is_too_old(const struct shard *s, const struct held *h)
 {
 	uint64_t held_ns = s->now.fast - h->since_fast_ns;
-	return h->result.elapsed_ns + 2 * held_ns > h->result.valid_ms * MS;
+	return h->look_mclk != 0 && h->result.elapsed_ns + 2 * held_ns > h->result.valid_ms * MS;
 }
 
 static void ask_for_another_grant(struct shard *s, struct call *call)
@@ -226,7 +227,7 @@ static void settle(struct shard *s, struct held *h)
 		}
 		return;
 	}
-	if (h->look_mclk != 0 && is_too_old(s, h)) {
+	if (is_too_old(s, h)) {
 		ask_for_another_grant(s, call);
 		return;
 	}

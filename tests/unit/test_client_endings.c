@@ -179,7 +179,8 @@ static void test_ending_broken_connection_leaves_its_lines(void **state)
 /* ---- by a loss of power: nothing is heard any more ---- */
 
 /* A wait of 3 seconds ends with a grant, and the client's machine was heard @silent_ms ago. */
-static const char *grant_after_silence(struct wire **ret, unsigned thread, uint64_t silent_ms)
+static const char *result_after_silence(
+	struct wire **ret, unsigned thread, uint64_t silent_ms, struct result grant)
 {
 	struct wire *x = *ret = dial(0);
 	const char *key = key_of(thread, "k");
@@ -192,9 +193,17 @@ static const char *grant_after_silence(struct wire **ret, unsigned thread, uint6
 	assert_true(x->probed);
 	x->silent_ns = silent_ms * 1000000;
 	op_on(key)->op.receipt = true; /* as the engine wants it after such a time */
-	complete(key, granted);
+	grant.elapsed_ns = UINT64_C(3000) * 1000000;
+	complete(key, grant);
 	turns(3);
 	return key;
+}
+
+static const char *grant_after_silence(struct wire **ret, unsigned thread, uint64_t silent_ms)
+{
+	struct result grant = granted;
+	grant.valid_ms += 3000; /* it counts from the request */
+	return result_after_silence(ret, thread, silent_ms, grant);
 }
 
 /* A grant that is held back is looked at every 20 ms. */
@@ -257,6 +266,16 @@ static void test_ending_silent_waiter_gets_no_old_grant(void **state)
 		expect_has(x, "valid-ms");
 		assert_int_equal(w.taken, 1);
 	}
+}
+
+/* The allowance for drift in a long wait may be more than a short lease. Danger: each grant looks
+ * too old, and the waiter takes the key again and again. */
+static void test_ending_living_waiter_gets_its_first_grant(void **state)
+{
+	struct wire *x;
+	(void)result_after_silence(&x, 0, 900, granted);
+	expect_has(x, "valid-ms");
+	assert_int_equal(w.regrants, 0);
 }
 
 /* Danger: the engine has ignored the end of that wait, and a new attempt outlasts the stop. */
@@ -649,6 +668,7 @@ int main(void)
 		TEST(test_ending_living_waiter_is_answered_at_once),
 		TEST(test_ending_silent_waiter_is_answered_when_heard),
 		TEST(test_ending_silent_waiter_gets_no_old_grant),
+		TEST(test_ending_living_waiter_gets_its_first_grant),
 		TEST(test_ending_old_grant_is_given_back_at_a_stop),
 		TEST(test_ending_many_held_grants_take_few_looks),
 		TEST(test_ending_dead_waiter_gets_nothing),

@@ -102,9 +102,35 @@ static void test_dropped_grant_ends_a_wait_that_is_over(void **state)
 {
 	uint64_t tag;
 	struct fixture *f = granted_by_two(&tag);
+	uint64_t next = fixture_lock_wait(f, 4, "k", "B", LEASE_MS, 60000);
 	fixture_run_ms(f, 15000);
 	fixture_regrant(f, 4, tag);
 	assert_int_equal(fixture_reply(f, tag)->outcome, OUT_HELD);
+	assert_int_equal(fixture_outcome(f, next), OUT_OK);
+	fixture_free(f);
+}
+
+/* Danger: the waiter hears that another client holds the key, because one did before. */
+static void test_dropped_grant_may_have_been_adopted(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "before", 500);
+	uint64_t tag = fixture_op(f, 1,
+		(struct op_request){.kind = OP_LOCK,
+			.key = bytes_str("k"),
+			.value = bytes_str("A"),
+			.ttl_ms = 5000,
+			.has_ttl = true,
+			.wait = true,
+			.wait_ms = 600,
+			.idempotent = true,
+			.receipt = true});
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	assert_int_equal(
+		fixture_await(f, fixture_lock_idempotent(f, 2, "k", "A", 5000, 0)), OUT_OK);
+	fixture_run_ms(f, 3000);
+	fixture_regrant(f, 1, tag);
+	assert_int_equal(fixture_outcome(f, tag), OUT_UNKNOWN);
 	fixture_free(f);
 }
 
@@ -116,6 +142,7 @@ int main(void)
 		cmocka_unit_test(test_dropped_grant_is_followed_by_a_whole_lease),
 		cmocka_unit_test(test_waiter_of_a_dropped_grant_waits_for_the_next_holder),
 		cmocka_unit_test(test_dropped_grant_ends_a_wait_that_is_over),
+		cmocka_unit_test(test_dropped_grant_may_have_been_adopted),
 	};
 	return cmocka_run_group_tests_name("late_receipt", tests, NULL, NULL);
 }

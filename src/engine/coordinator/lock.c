@@ -603,7 +603,8 @@ void lock_regrant(struct engine *e, struct op *op)
 {
 	CHECK(!op->orphan);
 	op->quorum_seen = 0;
-	op->refusal = OUT_HELD; /* if no other attempt tells more */
+	op->refusal = OUT_HELD;    /* if no other attempt tells more */
+	op->adopted = OUT_UNKNOWN; /* its client may have adopted the grant at another node */
 	lock_voided(e, op);
 	if (e->now.fast_ns >= op->deadline_ns)
 		stop_waiting(e, op);

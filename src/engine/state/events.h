@@ -92,7 +92,7 @@ struct op_request {
 	bool keeps_ballot; /* idempotent LOCK that all nodes get at once: saves two rounds, but a
 			      RELEASE of before that is still on its way may end what is taken up */
 	bool receipt; /* LOCK with wait: whoever asks may be gone before the result reaches him.
-		       * The lock is his from EV_TAKEN on; EV_CANCEL gives it back */
+		       * The lock is his from EV_TAKEN on; EV_CANCEL and EV_REGRANT give it back */
 	bool receipt_late; /* the same if it has waited for RECEIPT_LATE_MS: result.receipt tells */
 };
 
