@@ -308,6 +308,9 @@ enum {
 
 static void on_answer(struct engine *e, uint8_t from, const struct msg *m)
 {
+	e->silence.heard_ns[from] = e->now.slow_ns;
+	if (e->silence.n_silent != 0)
+		silence_ends(e, from);
 	uint8_t index = e->masters.index_of[from];
 	bool departed = index == e->cfg.n_masters;
 	if (index == NO_MASTER || (departed && m->req_type != MSG_SYNC))
@@ -332,9 +335,7 @@ static void send_vote(
 static void note_sender(struct engine *e, uint8_t from)
 {
 	e->tickets.mute[from] = false;
-	e->silence.heard_ns[from] = e->now.slow_ns;
-	if (e->silence.n_silent != 0)
-		silence_ends(e, from);
+	e->silence.spoke[from] = true;
 }
 
 static void on_msg(struct engine *e, uint8_t from, const struct msg *m, uint64_t hash)

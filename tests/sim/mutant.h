@@ -168,6 +168,7 @@ enum mutant {
 	MUTANT_DOUBLE_UNNOTED, /* an attempt that all have refused is not remembered as given up */
 	MUTANT_QUERY_LATE,     /* a promise that is in a client's way is asked about no sooner */
 	MUTANT_QUERY_DIRECT,   /* ... or not by another master where a link has failed */
+	MUTANT_QUERY_LINKED,   /* ... or only when that link has ended */
 	MUTANT_OWNER_TRUSTED,  /* a waiter waits for its turn while its master has no lock */
 	MUTANT_TURN_OVERTAKEN, /* a release is handed on where it is, whoever came before */
 	MUTANT_NEWCOMER_FIRST, /* a holder that asks again overtakes the woken waiter */
@@ -184,6 +185,7 @@ enum mutant {
 	MUTANT_REMIND_NEVER,      /* a waiter does not repeat a STAND that was answered */
 	MUTANT_REMIND_LENGTHENS,  /* a queue owner takes over later ends when a waiter reminds it */
 	MUTANT_OWNER_SILENT,      /* a master that has lost its power keeps its queues */
+	MUTANT_OWNER_DEAF,        /* ... or one that still sends, but hears nothing */
 	/* promises, 2.11 */
 	MUTANT_QUERY_ONE,         /* one master is enough to delete a promise */
 	MUTANT_QUERY_UNSEALED,    /* ... though it may grant it yet, and T_promise is short */

@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "engine/outbox/outbox.h"
+
 enum { MASTERS = 3, FAR = 4, NODES = 4, WAIT_MS = 60000, TTL_MS = 60000 };
 
 /* T_att is 1 s in these clusters. */
@@ -167,6 +169,89 @@ static void rivals_do_not_wait_for_a_silent_master(void **state)
 	fixture_free(f);
 }
 
+/* It hears nothing, but its clients keep it sending. Danger: that ends its silence each time. */
+static void waiter_is_served_beside_a_deaf_queue_owner(void **state)
+{
+	for (unsigned deaf = 1; deaf <= MASTERS; deaf++) {
+		struct fixture *f = fixture_new(MASTERS, NULL);
+		unsigned holder = another(deaf);
+		fixture_lock_ok(f, holder, "k", "holder", TTL_MS);
+		uint64_t waits =
+			fixture_lock_wait(f, 6 - deaf - holder, "k", "waiter", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 3000);
+		fixture_lose(f, 0, deaf, 0);
+		fixture_lose_reply(f, 0, deaf, 0);
+		assert_int_equal(
+			fixture_outcome(f, fixture_release(f, holder, "k", "holder")), OUT_OK);
+		for (unsigned ms = 0; ms < NOTICED_MS; ms += AT_ONCE_MS) {
+			(void)fixture_read(f, deaf, "other", true);
+			fixture_run_ms(f, AT_ONCE_MS);
+		}
+		assert_true(fixture_is_ok(f, waits));
+		fixture_free(f);
+	}
+}
+
+/* Danger: the questions about a batch of promises do not fit into one step, and the node aborts. */
+static void many_promises_of_a_silent_coordinator_are_asked_about(void **state)
+{
+	enum { KEYS = 60 };
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
+	f->detours = true;
+	fixture_lock_ok(f, 2, "other", "holder", TTL_MS);
+	(void)fixture_lock_wait(f, 2, "other", "waiter", TTL_MS, WAIT_MS);
+	fixture_lose(f, 1, 0, MSG_CONFIRM);
+	for (char key[] = "A"; key[0] < 'A' + KEYS; key[0]++)
+		fixture_lock_ok(f, 1, key, "holder", TTL_MS);
+	set_power(f, 1, false);
+	fixture_run_ms(f, 5000);
+	assert_int_equal(fixture_stats(f, 2).promises, KEYS);
+	fixture_free(f);
+}
+
+/* Node 2 has a waiter, and has measured the round trip of the near majority. */
+static struct fixture *with_a_far_master(unsigned way_ms)
+{
+	struct fixture *f = fixture_new(MASTERS, NULL);
+	for (unsigned id = 2; id <= MASTERS; id++)
+		f->way_ms[1][id] = f->way_ms[id][1] = way_ms;
+	fixture_lock_ok(f, 2, "k", "holder", TTL_MS);
+	(void)fixture_lock_wait(f, 2, "k", "waiter", TTL_MS, WAIT_MS);
+	return f;
+}
+
+static void assert_none_falls_silent(struct fixture *f, unsigned ms)
+{
+	for (; ms > 0; ms--) {
+		fixture_run_ms(f, 1);
+		assert_int_equal(masters_silent(f->node[2].engine), 0);
+	}
+}
+
+/* Danger: its queues move back and forth, and their waiters are overtaken. */
+static void far_master_that_sends_requests_is_not_silent(void **state)
+{
+	struct fixture *f = with_a_far_master(200);
+	for (unsigned i = 0; i < 30; i++) {
+		(void)fixture_read(f, 1, "other", true);
+		assert_none_falls_silent(f, 100);
+	}
+	fixture_free(f);
+}
+
+static void question_on_an_old_link_makes_no_master_silent(void **state)
+{
+	struct fixture *f = with_a_far_master(20);
+	fixture_cut(f, 1, 2, true);
+	fixture_run_ms(f, 1000);
+	fixture_link(f, 1, 2, false);
+	fixture_run_ms(f, 990);
+	fixture_cut(f, 1, 2, false);
+	fixture_link(f, 1, 2, true);
+	assert_none_falls_silent(f, 1000);
+	fixture_free(f);
+}
+
 /* Both other masters take 0.7 attempt-times to answer. Danger: they count as silent, and no lock is
  * granted any more. */
 static void slow_masters_are_waited_for(void **state)
@@ -210,6 +295,10 @@ int main(void)
 		cmocka_unit_test(queue_owner_is_heard_again),
 		cmocka_unit_test(master_that_stood_in_wakes_nobody),
 		cmocka_unit_test(turn_of_an_owner_that_is_heard_again_counts),
+		cmocka_unit_test(waiter_is_served_beside_a_deaf_queue_owner),
+		cmocka_unit_test(far_master_that_sends_requests_is_not_silent),
+		cmocka_unit_test(question_on_an_old_link_makes_no_master_silent),
+		cmocka_unit_test(many_promises_of_a_silent_coordinator_are_asked_about),
 		cmocka_unit_test(slow_masters_are_waited_for),
 		cmocka_unit_test(rivals_do_not_wait_for_a_silent_master),
 		cmocka_unit_test(split_attempt_does_not_wait_for_a_lost_link),

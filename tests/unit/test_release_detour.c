@@ -212,9 +212,8 @@ static void release_that_is_not_repeated_takes_the_detour(void **state)
 }
 
 /* The link fails between the TRYLOCK and the ABORT of the loser of a race. */
-static void abort_is_fetched_past_a_broken_link(void **state)
+static void assert_abort_is_fetched(bool link_ends, unsigned within_ms)
 {
-	(void)state;
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
 	f->detours = true;
 	f->way_ms[3][2] = 2;
@@ -223,14 +222,26 @@ static void abort_is_fetched_past_a_broken_link(void **state)
 	uint64_t loser = fixture_lock(f, 1, "k", "loser", TTL_MS);
 	assert_int_equal(fixture_stats(f, 2).promises, 1);
 	fixture_cut(f, 1, 2, true);
-	fixture_link(f, 1, 2, false);
+	if (link_ends)
+		fixture_link(f, 1, 2, false);
 	assert_int_equal(fixture_outcome(f, loser), OUT_HELD);
 	fixture_run_ms(f, AT_ONCE_MS);
 	release(f, 3);
 	uint64_t waiter = fixture_lock_wait(f, 2, "k", "waiter", TTL_MS, WAIT_MS);
-	fixture_run_ms(f, SERVED_MS);
+	fixture_run_ms(f, within_ms);
 	assert_true(fixture_is_ok(f, waiter));
 	fixture_free(f);
+}
+
+static void abort_is_fetched_past_a_broken_link(void **state)
+{
+	assert_abort_is_fetched(true, SERVED_MS);
+}
+
+/* Danger: the key is shut until the nodes drop that link, after 5 s. */
+static void abort_is_fetched_past_a_silent_link(void **state)
+{
+	assert_abort_is_fetched(false, 500 + SERVED_MS);
 }
 
 /* As the first release does, which knows neither detours nor MSG_ANSWER, and has forgotten that it
@@ -281,6 +292,7 @@ int main(void)
 		cmocka_unit_test(detour_is_taken_anew_in_a_new_configuration),
 		cmocka_unit_test(release_that_is_not_repeated_takes_the_detour),
 		cmocka_unit_test(abort_is_fetched_past_a_broken_link),
+		cmocka_unit_test(abort_is_fetched_past_a_silent_link),
 		cmocka_unit_test(older_coordinator_does_not_answer_a_detour),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

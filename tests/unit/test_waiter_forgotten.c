@@ -45,6 +45,26 @@ static bool lose_first_turn(struct fixture *f, uint8_t from, uint8_t to, const s
 	return m->type == MSG_TURN && (*turns)++ == 0;
 }
 
+/* A slow link delivers repetitions more often than the queue owner looks at a free key. */
+static void repeated_stands_do_not_put_off_the_turn(void **state)
+{
+	struct msg stand = {.type = MSG_STAND,
+		.key = bytes_str(key_of_node_1()),
+		.n = 1,
+		.remaining_ns = UINT64_C(1000000) * WAIT_MS,
+		.req = 1};
+	unsigned turns = 0;
+	struct fixture *f = fixture_new(3, NULL);
+	f->lose = lose_first_turn;
+	f->lose_arg = &turns;
+	for (unsigned ms = 0; ms < SERVED_MS; ms++) {
+		fixture_msg(f, 2, 1, stand);
+		fixture_run_ms(f, 1);
+	}
+	assert_true(turns > 0);
+	fixture_free(f);
+}
+
 /* The lease ends first at the queue owner, whose TURN is lost. Another client of the waiter's node
  * gets the promise of that master alone. */
 static void refused_client_leaves_the_waiter_its_ticket(void **state)
@@ -151,6 +171,7 @@ static void waiter_at_the_owner_hurries_its_slot(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(repeated_stands_do_not_put_off_the_turn),
 		cmocka_unit_test(noted_release_wakes_the_waiter),
 		cmocka_unit_test(refused_client_leaves_the_waiter_its_ticket),
 		cmocka_unit_test(waiter_that_lacks_its_own_vote_keeps_no_turn),

@@ -27,6 +27,7 @@ void config_link(struct engine *e, uint8_t node, bool up)
 	if (e->masters.linked[node] && !up)
 		e->masters.unlinked_ns[node] = e->now.slow_ns;
 	e->masters.linked[node] = up;
+	e->silence.asked_ns[node] = 0;
 	silence_ends(e, node);
 	if (!up) {
 		log_link_down(e, node);

@@ -77,9 +77,7 @@ void ops_tick(struct engine *e);
 void ops_run(struct engine *e);
 
 /* ---- silence.c: masters whose machines have lost their power, though they are linked ---- */
-/* A bit per index. */
-uint16_t masters_silent(const struct engine *e);
-/* A message has come from this node, and some are silent. */
+/* An answer has come from this node, and some are silent. */
 void silence_ends(struct engine *e, uint8_t node);
 void silence_tick(struct engine *e);
 uint64_t silence_next_ns(const struct engine *e);

@@ -1,34 +1,14 @@
 /* Which masters are silent. A machine that has lost its power leaves its links up for seconds. So
- * while clients wait for this node, it looks whether the masters are still there. */
+ * while clients wait for this node, it looks whether the masters are still there. Only answers
+ * count: a master that hears nothing still sends requests. */
 #include <string.h>
 
 #include "engine/operation/operation.h"
 #include "engine/recovery/recovery.h"
 
-enum {
-	LOOK_PART = 4,   /* who has sent nothing for T_att over this is asked for a message */
-	ANSWER_RTTS = 4, /* and has that time to send one, but so many round trips at least */
-};
+enum { ANSWER_RTTS = 4 }; /* a master has silence_look_ns() to answer, and so many round trips */
 
 #define NO_OP UINT32_MAX /* no operation waits for the answer */
-
-static uint64_t look_ns(const struct engine *e)
-{
-	return e->attempt_ns / LOOK_PART;
-}
-
-uint16_t masters_silent(const struct engine *e)
-{
-	const struct master_silence *s = &e->silence;
-	uint16_t mask = 0;
-	/* While there was no operation nobody has looked. */
-	if (s->n_silent == 0 || e->now.slow_ns > s->due_ns + look_ns(e))
-		return 0;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (s->silent[e->cfg.masters[i]])
-			mask |= (uint16_t)(1u << i);
-	return mask;
-}
 
 static void set_silent(struct engine *e, uint8_t node, bool silent)
 {
@@ -61,21 +41,24 @@ static void ask(struct engine *e, uint8_t node)
 	send_node(e, node, &m);
 }
 
-static uint64_t answer_ns(const struct engine *e)
+/* A master that sends requests may only be further away than the majority. */
+static uint64_t answer_ns(const struct engine *e, uint8_t node)
 {
-	uint64_t ns = look_ns(e), rtts_ns = ANSWER_RTTS * e->rtt_ns;
-	return ns > rtts_ns ? ns : rtts_ns;
+	uint64_t ns = silence_look_ns(e), rtts_ns = ANSWER_RTTS * e->rtt_ns;
+	return (ns > rtts_ns ? ns : rtts_ns) * (e->silence.spoke[node] ? 2 : 1);
 }
 
-/* Returns when the master is to be asked or becomes silent, if it sends nothing until then. */
+/* Returns when the master is to be asked or becomes silent, if no answer comes until then. */
 static uint64_t look_at(struct engine *e, uint8_t node)
 {
 	struct master_silence *s = &e->silence;
-	if (e->now.slow_ns - s->heard_ns[node] < look_ns(e))
-		return s->heard_ns[node] + look_ns(e);
-	if (s->asked_ns[node] <= s->heard_ns[node])
+	if (e->now.slow_ns - s->heard_ns[node] < silence_look_ns(e))
+		return s->heard_ns[node] + silence_look_ns(e);
+	if (s->asked_ns[node] <= s->heard_ns[node]) {
 		s->asked_ns[node] = e->now.slow_ns;
-	uint64_t silent_ns = s->asked_ns[node] + answer_ns(e);
+		s->spoke[node] = false;
+	}
+	uint64_t silent_ns = s->asked_ns[node] + answer_ns(e, node);
 	if (!s->silent[node] && e->now.slow_ns >= silent_ns)
 		set_silent(e, node, true);
 	ask(e, node);
@@ -95,9 +78,9 @@ void silence_tick(struct engine *e)
 	struct master_silence *s = &e->silence;
 	if (e->ops.used == 0 || e->now.slow_ns < s->due_ns || !effects_room(e))
 		return;
-	if (e->now.slow_ns > s->due_ns + look_ns(e))
+	if (e->now.slow_ns > s->due_ns + silence_look_ns(e))
 		begin_anew(e);
-	s->due_ns = e->now.slow_ns + look_ns(e);
+	s->due_ns = e->now.slow_ns + silence_look_ns(e);
 	for (unsigned left = e->masters.links_up; left != 0; left &= left - 1) {
 		uint64_t due_ns = look_at(e, e->cfg.masters[__builtin_ctz(left)]);
 		s->due_ns = due_ns < s->due_ns ? due_ns : s->due_ns;

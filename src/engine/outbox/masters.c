@@ -102,3 +102,16 @@ uint16_t masters_reachable(const struct engine *e, uint16_t slot)
 		mask |= (uint16_t)(1u << e->masters.self_index);
 	return mask;
 }
+
+uint16_t masters_silent(const struct engine *e)
+{
+	const struct master_silence *s = &e->silence;
+	uint16_t mask = 0;
+	/* While there was no operation nobody has looked. */
+	if (s->n_silent == 0 || e->now.slow_ns > s->due_ns + silence_look_ns(e))
+		return 0;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		if (s->silent[e->cfg.masters[i]])
+			mask |= (uint16_t)(1u << i);
+	return mask;
+}

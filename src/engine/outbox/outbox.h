@@ -78,6 +78,14 @@ uint8_t peer_at(const struct engine *e, unsigned index);
 uint16_t all_before(const struct engine *e);
 uint16_t peers_before(const struct engine *e);
 uint16_t recent_before(const struct engine *e);
+/* A master that has not answered for so long is asked for an answer (operation/silence.c). */
+static inline uint64_t silence_look_ns(const struct engine *e)
+{
+	return e->attempt_ns / 4;
+}
+
+/* A bit for each master that was asked in vain. */
+uint16_t masters_silent(const struct engine *e);
 /* A bit for each linked master, and for this one if it votes in the slot. */
 uint16_t masters_reachable(const struct engine *e, uint16_t slot);
 

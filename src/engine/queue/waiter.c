@@ -269,11 +269,11 @@ void ticket_used(struct engine *e, const struct op *op)
 }
 
 /* The waiter has moved on from @master, which does not know all earlier tickets. But a queue owner
- * that was silent counts again from this very message on. */
+ * that is silent may be back, and its answers under way. */
 static bool waits_elsewhere(const struct engine *e, const struct op *head, uint8_t master)
 {
 	return head->state == OPS_LOCK_PARKED && head->owner != 0 && head->owner != master &&
-	       e->cfg.masters[ticket_owner(e, head)] != master;
+	       e->cfg.masters[ticket_owner(e, head)] != master && !e->silence.silent[master];
 }
 
 void ticket_woken(struct engine *e, uint8_t from, const struct msg *m)

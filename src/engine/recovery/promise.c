@@ -108,12 +108,18 @@ static void ask_self(struct engine *e, uint64_t hash, uint32_t ref, const struct
 	}
 }
 
+static bool is_out_of_reach(const struct engine *e, uint8_t node)
+{
+	return !e->masters.linked[node] || (e->silence.silent[node] && masters_silent(e) != 0);
+}
+
+/* One message at most: leases_tick() has no room for more. */
 static void ask_coordinator(struct engine *e, uint32_t ref, bool only_aborted)
 {
 	CHECK_SLOW(lease_at(e, ref)->flags & LEASE_UNCONFIRMED);
 	struct lease *l = lease_at(e, ref);
 	uint64_t hash = hash_bytes(lease_key(l));
-	bool detour = l->node != e->cfg.self && !e->masters.linked[l->node];
+	bool detour = l->node != e->cfg.self && is_out_of_reach(e, l->node);
 	struct msg m = {.type = MSG_QUERY,
 		.node = detour ? l->node : 0,
 		.slot = slot_of(e, hash),
@@ -124,7 +130,7 @@ static void ask_coordinator(struct engine *e, uint32_t ref, bool only_aborted)
 		m.uid.cid = 0;
 	}
 	if (detour)
-		send_by_detour(e, 0, &m);
+		send_by_detour(e, masters_silent(e), &m);
 	else if (l->node != e->cfg.self)
 		send_node(e, l->node, &m);
 	else

@@ -159,9 +159,10 @@ struct op {
 /* Which masters are silent: silence.c. */
 struct master_silence {
 	uint64_t due_ns;                    /* slow clock, like the others: next look */
-	uint64_t heard_ns[NODE_ID_MAX + 1]; /* its last message */
+	uint64_t heard_ns[NODE_ID_MAX + 1]; /* its last answer */
 	uint64_t asked_ns[NODE_ID_MAX + 1]; /* when it was first asked for another one */
-	bool silent[NODE_ID_MAX + 1];       /* it was asked in vain, and has sent nothing since */
+	bool spoke[NODE_ID_MAX + 1];        /* it has sent some message since that question */
+	bool silent[NODE_ID_MAX + 1];       /* it was asked in vain, and has not answered since */
 	unsigned n_silent;
 	uint32_t any_key; /* what it is asked for */
 };

@@ -183,13 +183,14 @@ static void print_queues(struct print *p, const struct engine *e)
 		print_wheel(p, &t->wheel);
 }
 
-/* Of a master's last message it matters only whether it is recent, and newer than the question. */
+/* Of a master's last answer it matters only whether it is recent, and newer than the question. */
 static void print_silence(struct print *p, const struct engine *e, const struct engine_time *now)
 {
 	const struct master_silence *s = &e->silence;
 	print_word(p, s->due_ns);
 	for (unsigned id = 1; id <= NODES_MAX; id++) {
 		bool recent = now->slow_ns - s->heard_ns[id] < e->attempt_ns / 4;
+		print_word(p, s->asked_ns[id] > s->heard_ns[id] && s->spoke[id]);
 		print_word(p, recent ? s->heard_ns[id] : 0);
 		print_word(p, s->asked_ns[id] > s->heard_ns[id] ? s->asked_ns[id] : 0);
 	}
