@@ -205,14 +205,13 @@ static void test_one_name_is_dialled_anew_where_the_idle_connection_hangs(void *
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
 }
 
-/* The same for an extension. Danger: the time to connect is longer than the lease. */
-static void test_one_name_is_dialled_anew_before_the_lease_ends(void **state)
+/* Returns when two thirds of the lease are over. */
+static struct locker_lock *hold_at_a_node_that_hangs(void)
 {
 	struct locker_lock_options options = {
 		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900, .extend = true};
 	struct locker_lock *lock = NULL;
 
-	use_one_name();
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
 	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
 	world_answer(&world, world_expect(&world, 0, "LOCK k v 900"), GRANT("7", "899"));
@@ -222,6 +221,14 @@ static void test_one_name_is_dialled_anew_before_the_lease_ends(void **state)
 		world_pass(&world, 300);
 		world_settle(&world);
 	}
+	return lock;
+}
+
+/* The same for an extension. Danger: the time to connect is longer than the lease. */
+static void test_one_name_is_dialled_anew_before_the_lease_ends(void **state)
+{
+	use_one_name();
+	struct locker_lock *lock = hold_at_a_node_that_hangs();
 	size_t n_conns = world.nodes[0].n_conns;
 	world.nodes[0].silent = false;
 	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
@@ -306,20 +313,8 @@ static void test_an_address_that_does_not_answer_is_left(void **state)
 /* Danger: the first address has the whole time to connect, and the lease ends meanwhile. */
 static void test_an_address_that_does_not_greet_leaves_time_for_the_next(void **state)
 {
-	struct locker_lock_options options = {
-		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900, .extend = true};
-	struct locker_lock *lock = NULL;
-
 	use_one_name_for_both();
-	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
-	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect(&world, 0, "LOCK k v 900"), GRANT("7", "899"));
-	world_settle(&world);
-	world.nodes[0].silent = true;
-	for (int third = 1; third <= 2; third++) {
-		world_pass(&world, 300);
-		world_settle(&world);
-	}
+	struct locker_lock *lock = hold_at_a_node_that_hangs();
 	world_answer(&world, world_expect(&world, 1, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
 	locker_lock_free(lock);
 	world_answer(&world, world_expect(&world, 1, "RELEASE k v TOKEN 7"), RELEASED);
