@@ -146,6 +146,20 @@ static void token_falls_from_above_the_lost_ceiling(bool bad)
 	op(OP_LOCK, 2, OUT_OK, 5);
 }
 
+/* Danger: the search takes attempts before their readers come, and gives up on a good history. */
+static void many_attempts_are_read_after_the_loss(bool bad)
+{
+	enum { ATTEMPTS = 22 };
+	world.forgotten.n = ATTEMPTS;
+	for (uint32_t n = ATTEMPTS; n > 0; n--)
+		world.history.attempt[world.history.attempts++] =
+			(struct attempt){.n = n, .value = n};
+	for (uint32_t n = 1; n <= ATTEMPTS; n++)
+		op(OP_READ_QUORUM, n, OUT_OK, n);
+	if (bad)
+		op(OP_READ_QUORUM, 1, OUT_OK, 1);
+}
+
 static void refused_shorten(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 10);
@@ -190,6 +204,7 @@ int main(void)
 		TWINS(value_of_the_instance_before),
 		TWINS(token_falls_before_the_loss),
 		TWINS(token_falls_from_above_the_lost_ceiling),
+		TWINS(many_attempts_are_read_after_the_loss),
 		TWINS(refused_shorten),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
