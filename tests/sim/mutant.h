@@ -118,6 +118,8 @@ enum mutant {
 	MUTANT_RELEASE_HEEDLESS,  /* a RELEASE that has removed copies goes on, whatever was written
 				   */
 	MUTANT_SILENCE_LATE,      /* a master becomes silent only at the next regular look */
+	MUTANT_SILENCE_HASTY,     /* ... or as early although it sends requests */
+	MUTANT_SILENCE_OLD,       /* ... or by a question on an earlier link */
 	MUTANT_RELEASE_UNLEARNED, /* a RELEASE that has removed copies counts no promise of a
 				     learned copy */
 	MUTANT_RELEASE_UNRENEWED, /* a RELEASE that has removed copies counts no promise with a
@@ -127,6 +129,9 @@ enum mutant {
 	MUTANT_RELEASE_HALVED,  /* a RELEASE that has removed copies needs a majority of promises */
 	MUTANT_BREAK_ANY,       /* by token alone, whatever the token is */
 	MUTANT_GRANT_RELEASED,  /* one that was not taken is released, whoever has adopted it */
+	MUTANT_REGRANT_HELD,    /* a dropped grant cannot have been adopted */
+	MUTANT_REGRANT_TAKEN,   /* the next waiter takes a dropped grant for a lock */
+	MUTANT_WAIT_BUSY,       /* a wait behind the winner of a race ends BUSY */
 	MUTANT_UPDATE_MINORITY, /* one acknowledgement is a write */
 	MUTANT_UPDATE_UNPREPARED,  /* nobody is asked before a write */
 	MUTANT_UPDATE_FIRST_REPLY, /* not the highest version, but the first */
@@ -242,6 +247,8 @@ enum mutant {
 	MUTANT_HEAL_TRUSTS,      /* a lock that one more master has is not verified */
 	MUTANT_HEAL_SHORT,       /* an extension that was missed stays missed */
 	MUTANT_HEAL_UNPROMISED,  /* a comparison repairs no lock whose CONFIRM was lost */
+	MUTANT_HEAL_UNLINKED,    /* ... or not if a link comes after it */
+	MUTANT_HEAL_CHOOSY,      /* only leases above T_wait + 2 T_att are repaired */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
 	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
 	MUTANT_HEAL_SHORTENED,   /* a SHORTEN that only renews keeps later ends away, too */

@@ -110,6 +110,46 @@ static void test_dropped_grant_ends_a_wait_that_is_over(void **state)
 	fixture_free(f);
 }
 
+static uint64_t granted_at_once(struct fixture *f)
+{
+	uint64_t tag = fixture_op(f, 4,
+		(struct op_request){.kind = OP_LOCK,
+			.key = bytes_str("k"),
+			.value = bytes_str("A"),
+			.ttl_ms = 5000,
+			.has_ttl = true,
+			.wait = true,
+			.wait_ms = 600,
+			.receipt = true});
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	return tag;
+}
+
+/* Danger: no attempt was refused, so the waiter has no reason to give. */
+static void test_wait_whose_only_grant_was_dropped_ends_as_held(void **state)
+{
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	uint64_t tag = granted_at_once(f);
+	fixture_run_ms(f, 3000);
+	fixture_regrant(f, 4, tag);
+	assert_int_equal(fixture_outcome(f, tag), OUT_HELD);
+	fixture_free(f);
+}
+
+/* Danger: it takes a ticket for a free key, and waits for the queue owner. */
+static void test_next_waiter_takes_no_dropped_grant_for_a_lock(void **state)
+{
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	uint64_t tag = granted_at_once(f);
+	uint64_t next = fixture_lock_wait(f, 4, "k", "B", 5000, 60000);
+	fixture_run_ms(f, 3000);
+	fixture_delay(f, 4, 0, MSG_STAND);
+	fixture_regrant(f, 4, tag);
+	fixture_run_ms(f, 5);
+	assert_true(fixture_is_ok(f, next));
+	fixture_free(f);
+}
+
 /* Danger: the waiter hears that another client holds the key, because one did before. */
 static void test_dropped_grant_may_have_been_adopted(void **state)
 {
@@ -142,6 +182,8 @@ int main(void)
 		cmocka_unit_test(test_dropped_grant_is_followed_by_a_whole_lease),
 		cmocka_unit_test(test_waiter_of_a_dropped_grant_waits_for_the_next_holder),
 		cmocka_unit_test(test_dropped_grant_ends_a_wait_that_is_over),
+		cmocka_unit_test(test_wait_whose_only_grant_was_dropped_ends_as_held),
+		cmocka_unit_test(test_next_waiter_takes_no_dropped_grant_for_a_lock),
 		cmocka_unit_test(test_dropped_grant_may_have_been_adopted),
 	};
 	return cmocka_run_group_tests_name("late_receipt", tests, NULL, NULL);
