@@ -1,7 +1,9 @@
 #include "ask.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "login.h"
 
@@ -68,6 +70,30 @@ void ask_word(struct locker_client *c, const char *word, struct reply *r)
 	ask(c, &words, r);
 }
 
+const struct resp_value *ask_locks(struct locker_client *c, const char *prefix, unsigned count,
+	int64_t *cursor, struct reply *r)
+{
+	char cursor_text[24], count_text[24];
+
+	(void)snprintf(cursor_text, sizeof cursor_text, "%" PRId64, *cursor);
+	(void)snprintf(count_text, sizeof count_text, "%u", count);
+	const struct locker_bytes argv[] = {locker_text("LOCKS"), locker_text("CURSOR"),
+		locker_text(cursor_text), locker_text("COUNT"), locker_text(count_text),
+		locker_text("PREFIX"), locker_text(prefix)};
+	const struct locker_words words = {.at = argv,
+		.n = prefix ? 7 : 5,
+		.repeat = LOCKER_REPEAT_READ,
+		.same_node = *cursor != 0};
+
+	ask(c, &words, r);
+	const struct resp_value *page = r->value;
+	if (!page || page->type != RESP_ARRAY || page->num != 2 || page[1].type != RESP_INT ||
+		page[2].type != RESP_ARRAY)
+		return NULL;
+	*cursor = page[1].num;
+	return &page[2];
+}
+
 void reply_free(struct reply *r)
 {
 	locker_answer_free(r->answer);
@@ -78,6 +104,14 @@ void reply_free(struct reply *r)
 bool reply_failed(const struct reply *r)
 {
 	return !r->value || r->value->type == RESP_ERR || r->value->type == RESP_BLOB_ERR;
+}
+
+bool reply_is_error(const struct reply *r, const char *word)
+{
+	const struct resp_value *v = r->value;
+	size_t n = strlen(word);
+
+	return v && v->type == RESP_ERR && v->str.len > n && memcmp(v->str.p, word, n) == 0;
 }
 
 enum status reply_report(const struct options *o, const struct reply *r)

@@ -104,15 +104,9 @@ static int add_entry(struct listing *l, const struct resp_value *lock)
 	return fclose(f) == 0 ? 0 : -ENOMEM;
 }
 
-/* The reply of one LOCKS. 0, -EPROTO: it is none, -ENOMEM. */
-static int add_page(struct listing *l, const struct resp_value *reply, int64_t *ret_cursor)
+/* 0, -EPROTO: @locks are none, -ENOMEM. */
+static int add_page(struct listing *l, const struct resp_value *locks)
 {
-	const struct resp_value *locks = reply + 2;
-
-	if (reply->type != RESP_ARRAY || reply->num != 2 || reply[1].type != RESP_INT ||
-		locks->type != RESP_ARRAY)
-		return -EPROTO;
-	*ret_cursor = reply[1].num;
 	for (const struct resp_value *v = locks + 1; v < locks + locks->size; v += v->size) {
 		int r = v->type == RESP_MAP ? add_entry(l, v) : -EPROTO;
 
@@ -196,23 +190,6 @@ static enum status failed(const struct options *o, const struct reply *reply, in
 	return report_failure(o, STATUS_UNSURE, "unknown", bytes_str(text));
 }
 
-static void ask_page(struct locker_client *c, const char *prefix, int64_t cursor, struct reply *ret)
-{
-	char digits[24], count[24];
-
-	snprintf(digits, sizeof digits, "%" PRId64, cursor);
-	snprintf(count, sizeof count, "%d", PAGE_LOCKS);
-	const struct locker_bytes argv[] = {locker_text("LOCKS"), locker_text("CURSOR"),
-		locker_text(digits), locker_text("COUNT"), locker_text(count),
-		locker_text("PREFIX"), locker_text(prefix)};
-	const struct locker_words words = {.at = argv,
-		.n = prefix ? 7 : 5,
-		.repeat = LOCKER_REPEAT_READ,
-		.same_node = cursor != 0};
-
-	ask(c, &words, ret);
-}
-
 /* Print whenever there is enough: few locks come out sorted, and many take no memory. */
 static enum status walk(
 	struct listing *l, struct locker_client *c, const char *prefix, struct reply *reply)
@@ -222,14 +199,14 @@ static enum status walk(
 
 	do {
 		bool begun = cursor != 0;
+		const struct resp_value *locks = ask_locks(c, prefix, PAGE_LOCKS, &cursor, reply);
 
-		ask_page(c, prefix, cursor, reply);
 		if (!reply->value && begun)
 			return report_failure(
 				o, STATUS_UNSURE, "unknown", bytes_str(reply->answer->message));
 		if (!reply->value || reply_failed(reply))
 			return reply_report(o, reply);
-		int r = add_page(l, reply->value, &cursor);
+		int r = locks ? add_page(l, locks) : -EPROTO;
 		if (r == 0 && (l->n >= SORTED_LOCKS || cursor == 0))
 			r = print_entries(l);
 		if (r < 0)

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/list.h"
 #include "output.h"
 
 struct verdict {
@@ -145,16 +146,21 @@ static bool each_master(
 	return true;
 }
 
-static bool reports_its_locks(const struct verdict *v, const struct told *master)
+static bool note_master(const struct verdict *v, const struct told *master)
 {
-	return master->comparing >= 0;
+	struct readiness *ret = v->ret;
+
+	ret->masters[ret->n_masters].id = master->id;
+	ret->masters[ret->n_masters++].address = container_of(master, struct watch, told)->address;
+	ret->needs_census |= master->comparing < 0;
+	return true;
 }
 
 enum status readiness_of(const struct watched *all, struct readiness *ret)
 {
 	struct verdict v = {.all = all, .ret = ret};
 
-	ret->lasts = false;
+	*ret = (struct readiness){0};
 	if (!find_latest(&v))
 		return v.latest ? STATUS_UNSURE : STATUS_UNREACHABLE;
 	unsigned masters = v.latest->view.n_masters;
@@ -166,10 +172,14 @@ enum status readiness_of(const struct watched *all, struct readiness *ret)
 	if (!each_master(&v, votes) || !each_master(&v, hears_the_others) ||
 		!each_master(&v, has_the_locks))
 		return STATUS_UNSURE;
+	ret->epoch = v.latest->view.epoch;
+	ret->quorum = masters / 2 + 1;
+	(void)each_master(&v, note_master);
 	(void)snprintf(ret->text, sizeof ret->text,
 		"one master may stop: all %u vote and hear each other%s", masters,
-		each_master(&v, reports_its_locks)
-			? ", and none reports missing locks"
-			: "; those of an earlier release cannot report missing locks");
+		ret->needs_census
+			? ", and each lock from before this check has a copy to spare; those of an "
+			  "earlier release cannot report missing locks that came since"
+			: ", and none reports missing locks");
 	return STATUS_DONE;
 }

@@ -6,6 +6,14 @@
 struct readiness {
 	char text[768]; /* why it may, or the first obstacle */
 	bool lasts;     /* no wait removes that obstacle */
+	/* The rest is known if it may. */
+	bool needs_census; /* some master cannot report missing locks: census.h */
+	int64_t epoch;
+	unsigned n_masters, quorum;
+	struct {
+		uint8_t id;
+		const char *address;
+	} masters[MASTERS_MAX];
 };
 
 /* By what the nodes have reported in this round; under watch_lock(). STATUS_DONE: it may. */

@@ -103,13 +103,6 @@ static bool look(struct watch *w)
 	return true;
 }
 
-static bool is_error(const struct resp_value *v, const char *word)
-{
-	size_t n = strlen(word);
-
-	return v && v->type == RESP_ERR && v->str.len > n && memcmp(v->str.p, word, n) == 0;
-}
-
 /* It begins with the address. */
 static void take_why(struct watch *w)
 {
@@ -118,7 +111,8 @@ static void take_why(struct watch *w)
 	size_t n = strlen(w->address);
 	char said[sizeof w->why];
 
-	w->denies = v ? is_error(v, "NOPERM ") : w->reply.answer->outcome == LOCKER_REFUSED;
+	w->denies = v ? reply_is_error(&w->reply, "NOPERM ")
+		      : w->reply.answer->outcome == LOCKER_REFUSED;
 	if (v && w->denies) {
 		snprintf(said, sizeof said, "%.*s", (int)v->str.len, (const char *)v->str.p);
 		why = said;
