@@ -181,6 +181,31 @@ static void check_holder(struct spaced *s)
 	}
 }
 
+/* The holder writes while a master hears of nothing. Afterwards no master shows the old value. */
+static void check_write(const struct spaced *s)
+{
+	struct world *w = s->w;
+	const struct client *c = &w->client[s->holder];
+	unsigned away = another_master(s);
+	struct call *call = probe_ask(w, s->holder, s->node, OP_UPDATE, s->key);
+	if (call == NULL)
+		return;
+	TRACE(w, "*** %s: %u", names[CUT_OFF], away);
+	cut(s, away, true);
+	call->new_value = client_new_value(w, call->value);
+	call_send(w, call);
+	run_until_idle(w, s->holder);
+	cut(s, away, false);
+	bool written = c->outcome == OUT_OK;
+	let_repair(s);
+	for (unsigned i = 0; written && i < w->n && holds(s); i++) {
+		const struct lease *l = lease_of(w, w->master[i], s->key);
+		if (l != NULL && lease_is_visible(l) && get_u32(lease_value(l).p) != c->value)
+			violation(w, RUN_STUCK, "outdated: master %u keeps an old value of key %u",
+				w->master[i], s->key);
+	}
+}
+
 /* A node whose host has died is missed when it has been silent for a while. */
 static bool death_is_known(const struct world *w)
 {
@@ -296,6 +321,8 @@ void spaced_check(struct world *w, uint64_t round_ns)
 	if (w->n < 3 || w->clients < 3)
 		return;
 	check_holder(&s);
+	if (holds(&s) && !w->shard_level)
+		check_write(&s);
 	if (holds(&s))
 		check_waiter(&s);
 	if (holds(&s)) {

@@ -120,6 +120,7 @@ unit_tests = [
     ['lock_splits', files('test_lock_splits.c'), [fixture, engine_dep]],
     ['one_bad_master', files('test_one_bad_master.c'), [fixture, engine_dep]],
     ['lasting_faults', files('test_lasting_faults.c'), [fixture, engine_dep]],
+    ['missed_write', files('test_missed_write.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],
     ['linger', files('test_linger.c'), [fixture, engine_dep]],
     ['recovery_released_promise', files('test_recovery_released_promise.c'), [fixture, engine_dep]],

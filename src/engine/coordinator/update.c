@@ -225,6 +225,8 @@ static const struct answer *highest_promise(
 /* What is there is not what the caller expects. It may only be said of a decided value. */
 static void mismatch(struct engine *e, struct op *op, const struct answer *a, bool decided)
 {
+	/* The client may have its value from this node's copy, and would keep asking. */
+	repair_value(e, op->hash, op_key(e, op), a->uid, a->b, answer_value(e, a));
 	if (!decided)
 		accept_start(e, op, ACCEPT_IDENTITY, answer_value(e, a), a->op_id, 0);
 	else

@@ -385,6 +385,7 @@ static bool on_accept(
 		reply->verdict = VERDICT_HIGHER;
 		reply->b = pb;
 		reply->n = pb.n;
+		repair_value(e, hash, m->key, m->uid, m->b, m->value);
 		if (promised && m->lease_ms != 0)
 			lease_verify(e, ref); /* the others may renew it without this master */
 		return true;

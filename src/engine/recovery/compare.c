@@ -53,6 +53,8 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		lease_verify(e, ref);
 	}
 	repair_end(e, l, s);
+	if (s->flags & SYNC_WRITTEN)
+		repair_value(e, hash, s->key, s->uid, s->vb, s->value);
 }
 
 /* A lock or promise that too few of the masters asked have reported: the others may have let it go

@@ -94,6 +94,9 @@ bool repairs_have_room(const struct engine *e);
 void repair_later(struct engine *e, uint64_t hash, struct bytes key);
 /* The same when only a client says so. Clients get a part of the room, for they may be wrong. */
 void repair_hinted(struct engine *e, uint64_t hash, struct bytes key);
+/* Other masters may have accepted this write. If this one lacks it, ask them in a moment. */
+void repair_value(struct engine *e, uint64_t hash, struct bytes key, struct ballot uid,
+	struct version vb, struct bytes value);
 /* Would the repair of this key, which does not vote, bring that instance back? */
 bool repair_is_of(const struct engine *e, uint64_t hash, struct bytes key, struct ballot uid);
 /* The same for an instance before @n. */

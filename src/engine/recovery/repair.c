@@ -4,7 +4,9 @@
  * First it looks whether enough others hold the key at all, and changes nothing. Then it stops
  * voting on the key for T_wait, so that no RELEASE that it has acknowledged counts in a certificate
  * that is still running, asks once more, and has the key again when blk others hold one instance.
- * It has lost no memory, so it may give up at any time and be as it was. */
+ * It has lost no memory, so it may give up at any time and be as it was.
+ *
+ * A master that has only missed a write takes the first step alone, and learns the value. */
 #include <string.h>
 
 #include "engine/recovery/recovery.h"
@@ -188,6 +190,29 @@ void repair_hinted(struct engine *e, uint64_t hash, struct bytes key)
 		repair_later(e, hash, key);
 }
 
+/* This master's copy of the reported lock, if that has an earlier and different value; or 0. */
+static uint32_t outdated_copy(struct engine *e, uint64_t hash, const struct sync_entry *s)
+{
+	uint32_t ref = slot_votes(e, slot_of(e, hash)) ? lease_find(e, hash, s->key) : 0;
+	const struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
+	bool outdated = l != NULL && lease_is_visible(l) && ballot_eq(lease_uid(l), s->uid) &&
+			version_cmp(s->vb, lease_vb(e, l)) > 0 &&
+			!bytes_eq(s->value, lease_value(l));
+	return outdated ? ref : 0;
+}
+
+void repair_value(struct engine *e, uint64_t hash, struct bytes key, struct ballot uid,
+	struct version vb, struct bytes value)
+{
+	struct sync_entry write = {.key = key, .value = value, .uid = uid, .vb = vb};
+	if (outdated_copy(e, hash, &write) == 0)
+		return;
+	repair_hinted(e, hash, key);
+	struct repair *h = repair_of(e, hash, key);
+	if (h != NULL && h->state == REPAIR_LATER)
+		h->written = vb;
+}
+
 static bool is_promised(const struct lease *l)
 {
 	return lease_is_live(l) && (l->flags & LEASE_UNCONFIRMED) != 0;
@@ -321,7 +346,7 @@ static void ask(struct engine *e, struct repair *h, enum repair_state state)
 	h->round++;
 	h->asked = e->masters.links_up;
 	h->answered = 0;
-	h->reports = h->holders = 0;
+	h->reports = h->holders = h->writers = 0;
 	h->unsaid = false;
 	h->end_ns = 0;
 	if (count_bits(h->asked) < e->masters.blocking) {
@@ -359,6 +384,24 @@ static void checked(struct engine *e, struct repair *h, const struct sync_entry 
 	h->reports += !promised;
 	if (h->reports >= e->masters.blocking || h->holders >= e->masters.majority)
 		stop_voting(e, h);
+}
+
+/* REPAIR_CHECK: one more has a later value than the copy @ref. A write of a minority may come to
+ * nothing, and its holder may go on with the value before. */
+static void check_value(
+	struct engine *e, struct repair *h, uint32_t ref, const struct sync_entry *s)
+{
+	if (s->flags & SYNC_HEARSAY)
+		return;
+	if (h->writers == 0 || version_cmp(s->vb, h->written) > 0) {
+		h->written = s->vb;
+		h->writers = 0;
+	}
+	h->writers += version_cmp(s->vb, h->written) == 0;
+	if (h->writers < e->masters.majority)
+		return;
+	lease_learn_value(e, h->hash, ref, s);
+	give_up(e, h);
 }
 
 /* REPAIR_ASK: one more holds it. */
@@ -429,13 +472,22 @@ void repair_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	struct bytes rest = m->value;
 	bool holds = m->verdict == VERDICT_SYNC && report_next(e, &rest, &s) &&
 		     bytes_eq(s.key, repair_key(e, h)) && tells_of(&s, h);
-	if (holds && h->state == REPAIR_CHECK)
+	uint32_t outdated = holds ? outdated_copy(e, h->hash, &s) : 0;
+	if (outdated != 0)
+		check_value(e, h, outdated, &s);
+	else if (holds && h->state == REPAIR_CHECK)
 		checked(e, h, &s);
 	else if (holds)
 		restored(e, h, &s);
 	h->unsaid |= m->verdict == VERDICT_RESYNC;
 	if (waits_for_answers(h) && h->answered == h->asked && !ask_later(e, h))
 		give_up(e, h);
+}
+
+static bool needs_repair(const struct engine *e, const struct repair *h, const struct lease *l)
+{
+	return is_promised(l) || (l->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT ||
+	       version_cmp(h->written, lease_vb(e, l)) > 0;
 }
 
 static void repair_due(struct engine *e, struct repair *h)
@@ -453,8 +505,7 @@ static void repair_due(struct engine *e, struct repair *h)
 	case REPAIR_LATER:
 		ref = lease_find(e, h->hash, repair_key(e, h));
 		h->rival = false; /* the lock may have ended during that wait */
-		if (ref == 0 || is_promised(lease_at(e, ref)) ||
-			(lease_at(e, ref)->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT)
+		if (ref == 0 || needs_repair(e, h, lease_at(e, ref)))
 			ask(e, h, REPAIR_CHECK);
 		else
 			repair_free(e, h); /* here by now */

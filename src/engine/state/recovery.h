@@ -92,14 +92,15 @@ enum repair_state {
 	REPAIR_ASK,  /* it asks what the others hold now */
 };
 
-/* A lock that other masters hold and this one lacks: repair.c. */
+/* A lock or a value that other masters hold and this one lacks: repair.c. */
 struct repair {
 	struct wheel_link wheel; /* must be first */
 	uint64_t due_ns;         /* slow clock */
 	uint64_t end_ns;         /* ASK: the latest end that was reported */
 	uint64_t released_n;     /* of the latest instance whose RELEASE has come meanwhile */
 	uint64_t hash;
-	struct ballot found; /* a comparison has met this instance: its promises count, too */
+	struct ballot found;    /* a comparison has met this instance: its promises count, too */
+	struct version written; /* another master has this version, and another value */
 	struct ballot uid;
 	uint32_t block; /* the key, arena */
 	uint32_t round; /* counts questions: answers to older ones are not ours */
@@ -110,6 +111,7 @@ struct repair {
 	bool again;      /* another lock may have been granted since it asked */
 	uint8_t reports; /* CHECK: of a lock */
 	uint8_t holders; /* CHECK: of `found`, as a lock or a promise */
+	uint8_t writers; /* CHECK: masters that have accepted `written` */
 	uint8_t tries;   /* CHECK */
 	bool unsaid;     /* CHECK: a master could not report */
 	bool of_pass;

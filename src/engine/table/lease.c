@@ -546,6 +546,20 @@ bool lease_copy_again(struct engine *e, uint64_t hash, uint32_t ref, const struc
 	return true;
 }
 
+void lease_learn_value(struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s)
+{
+	struct side *side = lease_side(e, lease_at(e, ref));
+	uint32_t moved = side == NULL ? 0 : lease_set_value(e, hash, ref, s->value);
+	if (moved == 0)
+		return;
+	struct lease *l = lease_at(e, moved);
+	l->flags = (uint16_t)((l->flags & ~LEASE_STICKY) | LEASE_LEARNED);
+	side->vb = s->vb;
+	side->last_op = s->op_id;
+	if (version_cmp(s->vb, side->pb) > 0)
+		side->pb = s->vb;
+}
+
 uint32_t lease_replace(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s, uint16_t flags)
 {

@@ -66,6 +66,8 @@ uint32_t lease_add_reported(struct engine *e, uint64_t hash, const struct sync_e
 /* Count one more report of the same instance. Returns the entry's reference, which may be new. */
 uint32_t lease_add_report(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s);
+/* Store the later value of @s as a learned copy, if there is room. The entry may move. */
+void lease_learn_value(struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s);
 /* Put the reported lock in the place of @ref, an entry that holds a key alone. */
 uint32_t lease_replace(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s, uint16_t flags);

@@ -1,0 +1,134 @@
+/* Master 3 has missed an UPDATE. Danger: its clients, observers and replicas see the old value for
+ * as long as the holder extends the lock. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "cluster_fixture.h"
+#include "engine/table/table.h"
+
+/* T_att is 1 s. */
+enum { LEASE_MS = 30000, REPAIRED_MS = 300, VERIFIED_MS = 2000 };
+
+static struct fixture *missed_by_3(unsigned masters)
+{
+	struct fixture *f = fixture_new(masters, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", LEASE_MS);
+	fixture_run_ms(f, 1000);
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "old", "new")), OUT_OK);
+	fixture_let_go(f);
+	fixture_assert_copy(f, 3, "k", "old");
+	return f;
+}
+
+static void compare(struct fixture *f, unsigned id)
+{
+	fixture_missed(f, id);
+	fixture_run_ms(f, REPAIRED_MS);
+}
+
+static const struct lease *copy_at(struct fixture *f, unsigned id)
+{
+	return lease_shown(f->node[id].engine, hash_bytes(bytes_str("k")), bytes_str("k"));
+}
+
+static void comparison_fetches_the_value(void **state)
+{
+	for (unsigned masters = 3; masters <= 5; masters++) {
+		struct fixture *f = missed_by_3(masters);
+		compare(f, 3);
+		fixture_assert_copy(f, 3, "k", "new");
+		fixture_free(f);
+	}
+}
+
+static void refused_extension_fetches_the_value(void **state)
+{
+	struct fixture *f = missed_by_3(3);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "new", LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, VERIFIED_MS + REPAIRED_MS);
+	fixture_assert_copy(f, 3, "k", "new");
+	fixture_free(f);
+}
+
+/* Danger: a loop of READ and UPDATE never ends, and its ballots keep the holder from writing. */
+static void refused_update_fetches_the_value(void **state)
+{
+	struct fixture *f = missed_by_3(5);
+	fixture_sever(f, 1, 3);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "old", "mine")), OUT_NOTOWNER);
+	fixture_run_ms(f, REPAIRED_MS);
+	fixture_assert_copy(f, 3, "k", "new");
+	fixture_free(f);
+}
+
+/* A PREPARE has reached master 3 alone. The sticky coordinator never hears of it, and goes on. */
+static void refused_write_is_fetched(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", LEASE_MS);
+	fixture_promise_to_rival(f, 3, "k");
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "old", "new")), OUT_OK);
+	fixture_assert_copy(f, 3, "k", "old");
+	fixture_run_ms(f, REPAIRED_MS);
+	fixture_assert_copy(f, 3, "k", "new");
+	fixture_free(f);
+}
+
+/* Danger: the holder has gone on with the old value, and a comparison takes its lock away. */
+static void write_of_a_minority_is_not_fetched(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", LEASE_MS);
+	fixture_lose(f, 1, 0, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "old", "new")), OUT_UNKNOWN);
+	fixture_let_go(f);
+	compare(f, 3);
+	fixture_assert_copy(f, 1, "k", "new");
+	fixture_assert_copy(f, 3, "k", "old");
+	assert_int_equal(fixture_await(f, fixture_extend(f, 2, "k", "old", LEASE_MS)), OUT_OK);
+	fixture_free(f);
+}
+
+/* It proves nothing of the lease (Lemma 1), and a writer knows its own write by the name. */
+static void fetched_value_is_a_learned_copy_of_that_write(void **state)
+{
+	struct fixture *f = missed_by_3(3);
+	const struct engine *writer = f->node[1].engine, *e = f->node[3].engine;
+	compare(f, 3);
+	const struct lease *written = copy_at(f, 1), *fetched = copy_at(f, 3);
+	assert_true(fetched->flags & LEASE_LEARNED);
+	assert_int_equal(lease_last_op(e, fetched), lease_last_op(writer, written));
+	assert_int_equal(version_cmp(lease_vb(e, fetched), lease_vb(writer, written)), 0);
+	assert_int_equal(version_cmp(lease_pb(e, fetched), lease_vb(writer, written)), 0);
+	fixture_free(f);
+}
+
+static void fetched_value_takes_back_no_promise(void **state)
+{
+	struct fixture *f = missed_by_3(3);
+	const struct engine *e = f->node[3].engine;
+	fixture_promise_to_rival(f, 3, "k");
+	struct version promised = lease_pb(e, copy_at(f, 3));
+	compare(f, 3);
+	fixture_assert_copy(f, 3, "k", "new");
+	assert_int_equal(version_cmp(lease_pb(e, copy_at(f, 3)), promised), 0);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(comparison_fetches_the_value),
+		cmocka_unit_test(refused_extension_fetches_the_value),
+		cmocka_unit_test(refused_update_fetches_the_value),
+		cmocka_unit_test(refused_write_is_fetched),
+		cmocka_unit_test(write_of_a_minority_is_not_fetched),
+		cmocka_unit_test(fetched_value_is_a_learned_copy_of_that_write),
+		cmocka_unit_test(fetched_value_takes_back_no_promise),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
