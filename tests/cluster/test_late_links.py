@@ -54,6 +54,21 @@ class LateLinks(TestCase):
             with cluster[3].client() as holder:
                 self.granted(holder.cmd("EXTEND", "k", "holder", LEASE_MS))
 
+    def test_a_write_that_was_missed_is_fetched(self) -> None:
+        """Another danger: master 3 shows the old value for as long as the lock is held."""
+        with ProxiedCluster(3, threads=2, **PATIENT) as cluster:
+            cluster.start()
+            with cluster[1].client() as holder, cluster[3].client() as reader:
+                self.granted(holder.cmd("LOCK", "k", "old", LEASE_MS))
+                eventually(lambda: reader.cmd("READ", "k") == b"old", "the lock")
+                cluster.cut(TO_AND_FROM_3, "drop")
+                self.granted(holder.cmd("UPDATE", "k", "old", "new"))
+                cluster.reset(TO_AND_FROM_3)
+                self.assertEqual(reader.cmd("READ", "k"), b"old")
+                cluster.heal()
+                cluster.reset(TO_AND_FROM_3)
+                eventually(lambda: reader.cmd("READ", "k") == b"new", "the new value")
+
     def test_links_that_come_after_the_end_of_the_saved_leases(self) -> None:
         with ProxiedCluster(3, attempt_time=250, **PATIENT) as cluster:
             cluster.start()
