@@ -50,7 +50,7 @@ enum msg_type {
 	MSG_EXTEND,      /* key lease_ms, value and/or n (token), or uid */
 	MSG_PREPARE,     /* key b */
 	MSG_ACCEPT,      /* key uid b value op_id [lease_ms] */
-	MSG_READ,        /* key [n: seal] */
+	MSG_READ,        /* key [n: seal] [b: the sender has prepared it, and nobody has written] */
 	MSG_SYNC,        /* what do you hold? of a slot: [cursor [key]]; MSG_ONE_KEY: of this key */
 	MSG_REPLY,  /* answer to any of the others but CONFIRM, QUERY and CONFIG; enum verdict */
 	MSG_FOLLOW, /* a replica: what is new in your log of this slot? op_id: whose log, 0: any;

@@ -223,6 +223,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_CHOOSY] = "heal-choosy",
 	[MUTANT_VALUE_STAYS] = "value-stays",
 	[MUTANT_VALUE_HASTY] = "value-hasty",
+	[MUTANT_STICKY_STAYS] = "sticky-stays",
 	[MUTANT_HEAL_ASKS_ONE] = "heal-asks-one",
 	[MUTANT_HEAL_ASKS_DEAF] = "heal-asks-deaf",
 	[MUTANT_HEAL_SHORTENED] = "heal-shortened",

@@ -78,6 +78,27 @@ static void refused_write_is_fetched(void **state)
 	fixture_free(f);
 }
 
+/* Danger: master 3 refuses each renewal for as long as the lock is held. Its copy ends early, and
+ * may run out just when another master dies. */
+static void lone_promise_is_overtaken(void **state)
+{
+	const struct op_request renewal = {.kind = OP_UPDATE,
+		.key = bytes_str("k"),
+		.value = bytes_str("v"),
+		.new_value = bytes_str("v"),
+		.has_ttl = true,
+		.ttl_ms = LEASE_MS};
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
+	fixture_promise_to_rival(f, 3, "k");
+	for (unsigned i = 0; i < 2; i++) {
+		fixture_run_ms(f, VERIFIED_MS + REPAIRED_MS);
+		assert_int_equal(fixture_await(f, fixture_op(f, 1, renewal)), OUT_OK);
+	}
+	assert_true(copy_at(f, 3)->end_ns >= f->node[3].time.slow_ns + LEASE_MS * NS_PER_MS);
+	fixture_free(f);
+}
+
 /* Danger: the holder has gone on with the old value, and a comparison takes its lock away. */
 static void write_of_a_minority_is_not_fetched(void **state)
 {
@@ -126,6 +147,7 @@ int main(void)
 		cmocka_unit_test(refused_extension_fetches_the_value),
 		cmocka_unit_test(refused_update_fetches_the_value),
 		cmocka_unit_test(refused_write_is_fetched),
+		cmocka_unit_test(lone_promise_is_overtaken),
 		cmocka_unit_test(write_of_a_minority_is_not_fetched),
 		cmocka_unit_test(fetched_value_is_a_learned_copy_of_that_write),
 		cmocka_unit_test(fetched_value_takes_back_no_promise),

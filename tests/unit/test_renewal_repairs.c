@@ -274,6 +274,7 @@ static void copy_with_a_higher_promise_does_not_run_out(void **state)
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
 	fixture_promise_to_rival(f, 3, "k");
+	fixture_lose(f, 3, 1, MSG_READ); /* node 1 stays sticky */
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 
@@ -287,6 +288,7 @@ static void copy_that_took_a_shorten_does_not_run_out(void **state)
 	assert_true(renew(f, 1, OP_UPDATE, LONG_MS));
 	fixture_run_ms(f, 100);
 	fixture_promise_to_rival(f, 3, "k");
+	fixture_lose(f, 3, 1, MSG_READ); /* node 1 stays sticky */
 	outlives_the_first_lease(f, OP_UPDATE);
 }
 

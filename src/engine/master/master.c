@@ -443,6 +443,9 @@ static bool on_read(
 	if (ref != 0) {
 		reply->verdict = VERDICT_LIVE;
 		tell_value(e, lease_at(e, ref), reply);
+		/* The asking master refuses all writes under this ballot: the next one prepares. */
+		if (version_cmp(m->b, lease_pb(e, lease_at(e, ref))) > 0)
+			lease_at(e, ref)->flags &= (uint16_t)~LEASE_STICKY;
 		reply->n = lease_at(e, ref)->maxn;
 		if (reply->n > reply->uid.n)
 			note_told(e, hash, reply->n);

@@ -86,6 +86,8 @@ static bool ask_fellows(struct engine *e, uint32_t ref)
 		.n = young ? 0 : l->token,
 		.req = PROBE_REQ | (uint64_t)p->round << 16 | (uint64_t)(p - e->recovery.probes),
 	};
+	if (lease_is_visible(l) && version_cmp(lease_pb(e, l), lease_vb(e, l)) > 0)
+		m.b = lease_pb(e, l);
 	p->asked_ns = e->now.slow_ns;
 	send_masters(e, (uint16_t)(e->masters.links_up & ~p->good), &m);
 	return true;
