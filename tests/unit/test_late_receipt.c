@@ -110,9 +110,9 @@ static void test_dropped_grant_ends_a_wait_that_is_over(void **state)
 	fixture_free(f);
 }
 
-static uint64_t granted_at_once(struct fixture *f)
+static uint64_t granted_in_a_short_wait(struct fixture *f, unsigned node, bool idempotent)
 {
-	uint64_t tag = fixture_op(f, 4,
+	uint64_t tag = fixture_op(f, node,
 		(struct op_request){.kind = OP_LOCK,
 			.key = bytes_str("k"),
 			.value = bytes_str("A"),
@@ -120,6 +120,7 @@ static uint64_t granted_at_once(struct fixture *f)
 			.has_ttl = true,
 			.wait = true,
 			.wait_ms = 600,
+			.idempotent = idempotent,
 			.receipt = true});
 	assert_int_equal(fixture_await(f, tag), OUT_OK);
 	return tag;
@@ -129,7 +130,7 @@ static uint64_t granted_at_once(struct fixture *f)
 static void test_wait_whose_only_grant_was_dropped_ends_as_held(void **state)
 {
 	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
-	uint64_t tag = granted_at_once(f);
+	uint64_t tag = granted_in_a_short_wait(f, 4, false);
 	fixture_run_ms(f, 3000);
 	fixture_regrant(f, 4, tag);
 	assert_int_equal(fixture_outcome(f, tag), OUT_HELD);
@@ -140,7 +141,7 @@ static void test_wait_whose_only_grant_was_dropped_ends_as_held(void **state)
 static void test_next_waiter_takes_no_dropped_grant_for_a_lock(void **state)
 {
 	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
-	uint64_t tag = granted_at_once(f);
+	uint64_t tag = granted_in_a_short_wait(f, 4, false);
 	uint64_t next = fixture_lock_wait(f, 4, "k", "B", 5000, 60000);
 	fixture_run_ms(f, 3000);
 	fixture_delay(f, 4, 0, MSG_STAND);
@@ -155,17 +156,7 @@ static void test_dropped_grant_may_have_been_adopted(void **state)
 {
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_lock_ok(f, 2, "k", "before", 500);
-	uint64_t tag = fixture_op(f, 1,
-		(struct op_request){.kind = OP_LOCK,
-			.key = bytes_str("k"),
-			.value = bytes_str("A"),
-			.ttl_ms = 5000,
-			.has_ttl = true,
-			.wait = true,
-			.wait_ms = 600,
-			.idempotent = true,
-			.receipt = true});
-	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	uint64_t tag = granted_in_a_short_wait(f, 1, true);
 	assert_int_equal(
 		fixture_await(f, fixture_lock_idempotent(f, 2, "k", "A", 5000, 0)), OUT_OK);
 	fixture_run_ms(f, 3000);
