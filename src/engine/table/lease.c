@@ -348,24 +348,10 @@ uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct b
 	return to;
 }
 
-struct version lease_vb(const struct engine *e, const struct lease *l)
-{
-	if (l->side == 0)
-		return (struct version){l->token, l->cid, 0};
-	return ((struct side *)arena_at(&e->table.arena, l->side))->vb;
-}
-
 uint64_t lease_last_op(const struct engine *e, const struct lease *l)
 {
 	return l->side == 0 ? 0
 			    : ((const struct side *)arena_at(&e->table.arena, l->side))->last_op;
-}
-
-struct version lease_pb(const struct engine *e, const struct lease *l)
-{
-	if (l->side == 0)
-		return (struct version){l->token, l->cid, 0};
-	return ((struct side *)arena_at(&e->table.arena, l->side))->pb;
 }
 
 bool lease_is_sticky(const struct engine *e, const struct lease *l, uint16_t slot)

@@ -37,8 +37,20 @@ void lease_verify(struct engine *e, uint32_t ref);
 uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct bytes value);
 /* The lease gets a later end that another master has reported; replicas hear of it. */
 void lease_take_end(struct engine *e, struct lease *l, uint64_t end_ns);
-struct version lease_vb(const struct engine *e, const struct lease *l);
-struct version lease_pb(const struct engine *e, const struct lease *l);
+
+static inline struct version lease_vb(const struct engine *e, const struct lease *l)
+{
+	if (l->side == 0)
+		return (struct version){l->token, l->cid, 0};
+	return ((struct side *)arena_at(&e->table.arena, l->side))->vb;
+}
+
+static inline struct version lease_pb(const struct engine *e, const struct lease *l)
+{
+	if (l->side == 0)
+		return (struct version){l->token, l->cid, 0};
+	return ((struct side *)arena_at(&e->table.arena, l->side))->pb;
+}
 
 static inline bool lease_has_first_value(const struct engine *e, const struct lease *l)
 {
