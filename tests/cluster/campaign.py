@@ -308,9 +308,10 @@ class Restarts(Campaign):
             over = (self.next_window + 1) * self.window + 3 < time.monotonic()
             if until is not None and not over:
                 return
-            if not any(map(os.path.exists, paths)):
+            paths = [path for path in paths if os.path.exists(path)]
+            if not paths and self.next_window * self.window > time.monotonic():
                 return
-            self.windows.add(judge.load(path for path in paths if os.path.exists(path)))
+            self.windows.add(judge.load(paths))
             if not self.windows.wrong:
                 for path in paths:
                     os.unlink(path)

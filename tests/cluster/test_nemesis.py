@@ -37,6 +37,14 @@ class Case(TestCase):
         return report
 
 
+class LateRestarts(campaign.Restarts):
+    """The first window is over before the first grant. The danger: the judge stops there, and sees nothing."""
+
+    def start_clients(self):
+        super().start_clients()
+        self.next_window -= 1
+
+
 class Campaigns(Case):
     def test_a_fixed_seed(self):
         self.judged(campaign.Campaign(FIXED_SEED, SECONDS, 3, "proxy", say))
@@ -45,7 +53,7 @@ class Campaigns(Case):
         self.judged(campaign.Campaign(fresh_seed(), SECONDS, 3, "proxy", say))
 
     def test_restarts_under_load(self):
-        one = campaign.Restarts(fresh_seed(), SECONDS / 2, every=2.5, say=say)
+        one = LateRestarts(fresh_seed(), SECONDS / 2, every=2.5, say=say)
         self.assertGreater(self.judged(one)["judged"], 0)
 
 
