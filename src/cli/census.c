@@ -8,7 +8,7 @@
 
 #include "fields.h"
 
-enum { LOCKS_MAX = 1 << 24, PAGES_MAX = 1 << 22, KEY_SHOWN_BYTES = 100 };
+enum { KEY_SHOWN_BYTES = 100 };
 
 struct counted_lock {
 	struct list link;
@@ -41,7 +41,8 @@ static struct counted_lock *find_or_add(struct census *c, struct bytes key, int6
 
 	if (found)
 		return *found;
-	struct counted_lock *lock = c->n_locks < LOCKS_MAX ? malloc(sizeof *lock + key.len) : NULL;
+	struct counted_lock *lock =
+		c->n_locks < CENSUS_LOCKS_MAX ? malloc(sizeof *lock + key.len) : NULL;
 	if (!lock)
 		return NULL;
 	*lock = sought;
@@ -86,7 +87,7 @@ static const char *count_page(struct census *c, unsigned i)
 
 	if (!locks)
 		return "no answer to LOCKS";
-	if (++c->pages > PAGES_MAX)
+	if (++c->pages > CENSUS_PAGES_MAX)
 		return "its list has no end";
 	master->listed = master->cursor == 0;
 	for (const struct resp_value *v = locks + 1; v < locks + locks->size; v += v->size) {
@@ -113,7 +114,8 @@ static bool all_have_listed(const struct census *c)
 	return true;
 }
 
-/* A lock on fewer masters is the leftover of a release, or has just come. */
+/* A lock on fewer masters is mostly the leftover of a release, or has just come. One whose CONFIRM
+ * is lost looks the same. */
 static void keep_bare_locks(struct census *c)
 {
 	for (struct list *at = c->locks.next; at != &c->locks;) {

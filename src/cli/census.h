@@ -1,10 +1,12 @@
 /* Finds the locks that only a bare majority of the masters shows. Their holders may be unable to
  * extend them if one of these masters stops. Masters of the first release do not report them.
- * Bounds Memory for the locks that some masters have listed and others not yet; see census.c. */
+ * Bounds Memory for the locks that some masters have listed and others not yet. */
 #pragma once
 
 #include "base/list.h"
 #include "readiness.h"
+
+enum { CENSUS_LOCKS_MAX = 1 << 24, CENSUS_PAGES_MAX = 1 << 22 };
 
 struct census_master {
 	struct locker_client *client;
@@ -28,7 +30,7 @@ enum census_result {
 	CENSUS_BUSY,     /* call again at once */
 	CENSUS_BARE,     /* a lock is on a bare majority: call again later */
 	CENSUS_FAILED,   /* it is over, without a result */
-	CENSUS_COMPLETE, /* each lock from before the first step has a copy to spare, or is over */
+	CENSUS_COMPLETE, /* each lock that a majority has listed has a copy to spare, or is over */
 };
 
 /* Asks each master of @cluster one question. Unless the census is complete, it writes the reason

@@ -178,7 +178,7 @@ enum status readiness_of(const struct watched *all, struct readiness *ret)
 	(void)snprintf(ret->text, sizeof ret->text,
 		"one master may stop: all %u vote and hear each other%s", masters,
 		ret->needs_census
-			? ", and each lock from before this check has a copy to spare; those of an "
+			? ", and each lock that a majority listed has a copy to spare; those of an "
 			  "earlier release cannot report missing locks that came since"
 			: ", and none reports missing locks");
 	return STATUS_DONE;

@@ -143,6 +143,7 @@ unit_tests = [
     ['engine_times', files('test_engine_times.c'), [fixture, engine_dep]],
     ['clock', files('test_clock.c'), [io_dep]],
     ['clock_faults', files('test_clock_faults.c'), [io_dep]],
+    ['census', files('test_census.c', '../../src/cli/census.c', '../../src/cli/fields.c'), [wire_dep, base_dep]],
     ['cli_guard', files('test_cli_guard.c', '../../src/cli/child.c', '../../src/cli/elapsed.c'), [base_dep, threads]],
     ['io', files('test_io.c', 'io_world.c'), [io_dep, threads]],
     ['io_setup', files('test_io_setup.c', 'io_world.c'), [io_dep, threads]],
