@@ -114,6 +114,44 @@ static void write_of_a_minority_is_not_fetched(void **state)
 	fixture_free(f);
 }
 
+/* Master @id prepares with master 3, which then misses the write. */
+static void write_in_vain(struct fixture *f, unsigned id, const char *value)
+{
+	fixture_lose(f, id, 3 - id, MSG_PREPARE);
+	fixture_lose(f, id, 3, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, id, "k", "old", value)), OUT_UNKNOWN);
+	fixture_let_go(f);
+	fixture_assert_copy(f, id, "k", value);
+}
+
+/* Danger: master 3 takes a write for decided that one master has accepted. */
+static void learned_copy_makes_no_majority(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 3, "k", "old", LEASE_MS);
+	write_in_vain(f, 1, "new");
+	fixture_assert_copy(f, 2, "k", "new");
+	assert_true(copy_at(f, 2)->flags & LEASE_LEARNED);
+	f->twice = true;
+	compare(f, 3);
+	fixture_assert_copy(f, 3, "k", "old");
+	fixture_free(f);
+}
+
+static void two_lone_writes_make_no_majority(void **state)
+{
+	for (unsigned first = 1; first <= 2; first++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_lock_ok(f, 3, "k", "old", LEASE_MS);
+		fixture_cut(f, 1, 2, true);
+		write_in_vain(f, first, "one");
+		write_in_vain(f, 3 - first, "other");
+		compare(f, 3);
+		fixture_assert_copy(f, 3, "k", "old");
+		fixture_free(f);
+	}
+}
+
 /* It proves nothing of the lease (Lemma 1), and a writer knows its own write by the name. */
 static void fetched_value_is_a_learned_copy_of_that_write(void **state)
 {
@@ -149,6 +187,8 @@ int main(void)
 		cmocka_unit_test(refused_write_is_fetched),
 		cmocka_unit_test(lone_promise_is_overtaken),
 		cmocka_unit_test(write_of_a_minority_is_not_fetched),
+		cmocka_unit_test(learned_copy_makes_no_majority),
+		cmocka_unit_test(two_lone_writes_make_no_majority),
 		cmocka_unit_test(fetched_value_is_a_learned_copy_of_that_write),
 		cmocka_unit_test(fetched_value_takes_back_no_promise),
 	};
