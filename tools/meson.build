@@ -3,7 +3,8 @@ locker = executable('locker', cli_sources,
     dependencies: [liblocker_inside_dep, acl_dep, threads], include_directories: inc, link_args: static_sanitizers,
     c_args: '-DLOCKER_VERSION="' + meson.project_version() + '"', install: true)
 
-python = find_program('python3')
+# Debian's first: tools/install_deps installs modules for it, and it is faster than one of pyenv.
+python = find_program('/usr/bin/python3', 'python3')
 test('layers', python, args: [files('check_layers.py'), meson.project_source_root(), '--objects', meson.project_build_root()],
     depends: [lockerd, locker, liblocker.get_shared_lib(), liblockernode.get_shared_lib()], suite: 'lint', timeout: 60)
 test('headers', python, args: [files('check_headers.py'), meson.project_source_root(), cc.cmd_array()],

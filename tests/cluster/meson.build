@@ -1,8 +1,6 @@
 # Real processes on the loopback. One test per file; each uses a loopback address of its own, so
 # they may run side by side, but those whose load would disturb the others run alone. The limits are
 # for what hangs: a test that a machine made begin anew has time for it.
-# Debian's first: tools/install_deps installs modules for it, and it is faster than one of pyenv.
-python = find_program('/usr/bin/python3', 'python3')
 library_programs = []
 foreach t : ['lock_shell', 'many_locks']
     library_programs += executable(t, t + '.c', dependencies: [liblocker_dep])

@@ -13,7 +13,7 @@ endforeach
 broken_args = ['-include', meson.current_source_dir() / 'mutant.h', '-DLOCKER_MUTANTS']
 # The first release, for mixed clusters. It is not under test itself: no sanitizers, no warnings.
 first_folder = meson.current_build_dir() / 'first'
-unpacked = run_command(find_program('python3'), files('releases/unpack.py'), meson.project_source_root(), first_folder, check: false)
+unpacked = run_command(python, files('releases/unpack.py'), meson.project_source_root(), first_folder, check: false)
 has_first = unpacked.returncode() == 0
 if not has_first
     message('No simulation of mixed clusters: ' + unpacked.stderr().strip())
@@ -65,7 +65,7 @@ if has_first
     test('sim_mixed', sim, args: ['--mixed', '--seed', '1', '--runs', '30', '--events', '20000'], suite: 'sim', timeout: 300)
 endif
 # Rules that are broken are missed, and so are clocks that go wrong beyond their bound.
-test('sim_mutants_few', find_program('python3'), args: [files('mutants.py'), '--few=' + sim_mutants.full_path()],
+test('sim_mutants_few', python, args: [files('mutants.py'), '--few=' + sim_mutants.full_path()],
     depends: sim_mutants, suite: 'sim', timeout: 300, priority: 1)
 # The judge of histories rejects those that break a promise.
 test('sim_linear', executable('test_linear', 'test_linear.c', 'linear.c', 'linear_steps.c', c_args: broken_args,
@@ -97,8 +97,8 @@ test('place_snapshot', executable('test_snapshot', 'test_snapshot.c',
     objects: place.extract_objects(files('place/snapshot.c') + base_sources),
     override_options: ['b_sanitize=none'], dependencies: cmocka, include_directories: inc), suite: 'place')
 test('place_single_faults', place, suite: 'place', timeout: 600)
-test('place_pairs', place, args: ['--fixed-masters', '--depth', '2', '--kinds', 'lost,crash'], suite: 'place', timeout: 600,
-    priority: 2) # the longest begin first
+test('place_pairs', python, args: files('place/test_pairs.py'), env: {'PLACE': place.full_path()},
+    depends: place, suite: 'place', timeout: 600, priority: 2) # the longest begin first
 test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-20'], suite: 'place', timeout: 600)
 test('place_drawn_link', place, args: ['--scenario', 'drawn-link', '--variants', '1-300', '--depth', '0'], suite: 'place', timeout: 600)
 if has_first
@@ -108,9 +108,9 @@ endif
 # The rules that placed faults find when they are broken.
 test('place_mutants', place, args: ['--table', files('place/mutants.txt')], suite: 'place', timeout: 600)
 test('place_mutants_five', place, args: ['--masters', '5', '--table', files('place/mutants_five.txt')], suite: 'place', timeout: 600)
-test('placements', find_program('python3'), args: ['-B', files('long/test_placements.py')], env: {'PLACE': place.full_path()},
+test('placements', python, args: ['-B', files('long/test_placements.py')], env: {'PLACE': place.full_path()},
     depends: place, suite: 'place', timeout: 600)
-test('place_faults', find_program('python3'), args: ['-B', files('place/test_faults.py')], env: {'PLACE': place.full_path()},
+test('place_faults', python, args: ['-B', files('place/test_faults.py')], env: {'PLACE': place.full_path()},
     depends: place, suite: 'place', timeout: 600)
 # Scripts that are changed at random. Only the files with rules tell which branches they take, for that is slow.
 traced = []
@@ -129,10 +129,10 @@ breed = executable('breed', 'breed/coverage.c', 'breed/limits.c', 'breed/main.c'
     objects: place.extract_objects(untraced),
     c_args: broken_args + ['-DSIM_SMALL_WORLD'] + small_args, link_with: [traced_lib, small_first_lib],
     override_options: ['b_sanitize=none', 'optimization=3'], dependencies: [xxhash], include_directories: inc)
-test('breed', find_program('python3'), args: ['-B', files('breed/test_breed.py')], env: {'BREED': breed.full_path()},
+test('breed', python, args: ['-B', files('breed/test_breed.py')], env: {'BREED': breed.full_path()},
     depends: breed, suite: 'place', timeout: 600)
 # The records of the searches that take hours.
-test('sittings', find_program('python3'), args: ['-B', files('long/test_sittings.py')], suite: 'sim')
+test('sittings', python, args: ['-B', files('long/test_sittings.py')], suite: 'sim')
 # What three masters a key would cost in a larger cluster: the tables of bench/scale.md.
 spread = executable('spread', 'spread/main.c', 'spread/costs.c', 'spread/places.c', link_args: static_sanitizers,
     dependencies: [fixture, engine_dep, wire_dep, base_dep], include_directories: [inc, include_directories('..')])

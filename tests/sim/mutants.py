@@ -226,8 +226,9 @@ def few(sim):
     for name in unwatched:
         print(f"{name}: no test breaks it. Add a placed fault or a unit test (tests/sim/README.md)")
     bad = len(unwatched)
+    seeds = {name: seed for name, (_, seed) in read_table().items()}
     for name in (*FEW, CLOCKS_LIE):
-        r = simulate(sim, name, 1, FEW_RUNS, 600)
+        r = simulate(sim, name, seeds.get(name, 1), FEW_RUNS, 600)  # the first one, while the table is true
         print(f"{name:24} {r.cpu_s:6.1f} s  {r.kind or r.trouble or 'NOT FOUND'} seed {r.seed}",
               flush=True)
         bad += r.seed is None

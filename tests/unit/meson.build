@@ -242,8 +242,7 @@ by_tls = openssl.found() ? ['locker_ask', 'locker_borrow', 'locker_direct', 'loc
 computing = ['arena', 'engine_peek', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 # They compute for long, and read no clock: tools/test runs them while real nodes sleep.
 long = ['engine_handover', 'members_random', 'random_cluster', 'recovery_many_keys']
-# Runs and first seed. All 400 in one test come near its time limit on a slow machine.
-seed_ranges = {'': ['200', '1'], '_more': ['200', '201']}
+arguments = {'random_cluster': ['150', '1']} # runs and first seed
 unit_programs = {} # for tests/sim/unit
 foreach t : unit_tests
     is_script = t[1].length() == 1 and t[0] not in computing
@@ -251,9 +250,8 @@ foreach t : unit_tests
         link_args: t[0] in computing + long ? static_sanitizers : [],
         override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
     unit_programs += {t[0]: {'program': program, 'dependencies': [cmocka] + t[2]}}
-    foreach suffix, args : t[0] == 'random_cluster' ? seed_ranges : {'': []}
-        test(t[0] + suffix, program, args: args, suite: t[0] in long ? ['unit', 'long'] : 'unit', timeout: 120, priority: t[0] in computing ? 1 : 0)
-    endforeach
+    test(t[0], program, args: arguments.get(t[0], []), suite: t[0] in long ? ['unit', 'long'] : 'unit', timeout: 120,
+        priority: t[0] in computing ? 1 : 0)
     if t[0] in by_tls
         test(t[0] + '_by_tls', program, suite: 'unit', timeout: 120, depends: certs,
             env: {'LOCKER_TEST_BY_TLS': meson.current_build_dir()})

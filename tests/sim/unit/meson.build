@@ -15,5 +15,5 @@ broken_programs = []
 foreach name, program : broken_units
     broken_programs += program
 endforeach
-test('unit_mutants', find_program('python3'), args: [files('run.py'), meson.current_build_dir()],
+test('unit_mutants', python, args: [files('run.py'), meson.current_build_dir()],
     depends: broken_programs, suite: 'sim', timeout: 300)
