@@ -3,6 +3,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -10,7 +11,7 @@
 #include "engine/table/table.h"
 
 /* T_att is 1 s. */
-enum { LEASE_MS = 30000, REPAIRED_MS = 300, VERIFIED_MS = 2000 };
+enum { LEASE_MS = 30000, REPAIRED_MS = 300, VERIFIED_MS = 2000, WAY_MS = 10 };
 
 static struct fixture *missed_by_3(unsigned masters)
 {
@@ -78,9 +79,84 @@ static void refused_write_is_fetched(void **state)
 	fixture_free(f);
 }
 
+static struct fixture *promised_by_3_alone(void)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
+	fixture_move_apart(f, WAY_MS);
+	fixture_promise_to_rival(f, 3, "k");
+	return f;
+}
+
+static void write_ok(struct fixture *f, const char *key, const char *value, const char *new_value)
+{
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, key, value, new_value)), OUT_OK);
+}
+
+/* Danger: the answers do not settle the last write, and the master forgets that it has missed it. A
+ * write back to the old value makes them show no difference at all. */
+static void write_during_the_question_is_fetched(void **state)
+{
+	for (unsigned ms = 150; ms < REPAIRED_MS; ms += 3) {
+		for (unsigned way_ms = 0; way_ms <= 2 * WAY_MS; way_ms += 2 * WAY_MS) {
+			struct fixture *f = promised_by_3_alone();
+			f->way_ms[2][3] += way_ms;
+			write_ok(f, "k", "v", "w");
+			const char *value = way_ms == 0 ? "w" : "v";
+			write_ok(f, "k", "w", value);
+			fixture_run_ms(f, ms);
+			write_ok(f, "k", value, "last");
+			fixture_run_ms(f, UINT64_C(2) * REPAIRED_MS);
+			fixture_assert_copy(f, 3, "k", "last");
+			fixture_free(f);
+		}
+	}
+}
+
+/* Danger: the last write brings back the value of this copy, just before a far answer replaces it.
+ */
+static void write_back_during_the_question_is_fetched(void **state)
+{
+	struct fixture *f = promised_by_3_alone();
+	f->way_ms[2][3] = 100;
+	write_ok(f, "k", "v", "w");
+	fixture_run_ms(f, REPAIRED_MS);
+	write_ok(f, "k", "w", "v");
+	fixture_run_ms(f, 100);
+	fixture_assert_copy(f, 3, "k", "w");
+	fixture_run_ms(f, UINT64_C(2) * REPAIRED_MS);
+	fixture_assert_copy(f, 3, "k", "v");
+	fixture_free(f);
+}
+
+static void few_repairs(struct engine_config *cfg)
+{
+	cfg->max_ops = 64;
+}
+
+/* Danger: the writes beyond the room for repairs stay missed, and the master is active. */
+static void comparison_fetches_more_values_than_fit_at_once(void **state)
+{
+	enum { KEYS = 300 };
+	char keys[KEYS][8];
+	struct fixture *f = fixture_new(3, few_repairs);
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	for (unsigned i = 0; i < KEYS; i++) {
+		(void)snprintf(keys[i], sizeof keys[i], "k%u", i);
+		fixture_lock_ok(f, 1, keys[i], "old", LEASE_MS);
+		write_ok(f, keys[i], "old", "new");
+	}
+	fixture_missed(f, 3);
+	fixture_run_ms(f, LEASE_MS / 3);
+	for (unsigned i = 0; i < KEYS; i++)
+		fixture_assert_copy(f, 3, keys[i], "new");
+	assert_true(fixture_is_active(f, 3));
+	fixture_free(f);
+}
+
 /* Danger: master 3 refuses each renewal for as long as the lock is held. Its copy ends early, and
  * may run out just when another master dies. */
-static void lone_promise_is_overtaken(void **state)
+static void renew_beside_a_lone_promise(unsigned pause_ms)
 {
 	const struct op_request renewal = {.kind = OP_UPDATE,
 		.key = bytes_str("k"),
@@ -88,15 +164,24 @@ static void lone_promise_is_overtaken(void **state)
 		.new_value = bytes_str("v"),
 		.has_ttl = true,
 		.ttl_ms = LEASE_MS};
-	struct fixture *f = fixture_new(3, fixture_one_slot);
-	fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
-	fixture_promise_to_rival(f, 3, "k");
-	for (unsigned i = 0; i < 2; i++) {
-		fixture_run_ms(f, VERIFIED_MS + REPAIRED_MS);
+	struct fixture *f = promised_by_3_alone();
+	for (uint64_t end_ns = f->now_ns + NS_PER_MS * 2 * VERIFIED_MS; f->now_ns < end_ns;) {
+		fixture_run_ms(f, pause_ms);
 		assert_int_equal(fixture_await(f, fixture_op(f, 1, renewal)), OUT_OK);
 	}
-	assert_true(copy_at(f, 3)->end_ns >= f->node[3].time.slow_ns + LEASE_MS * NS_PER_MS);
+	assert_true(copy_at(f, 3)->end_ns >= copy_at(f, 1)->end_ns);
+	assert_true(lease_is_sticky(f->node[1].engine, copy_at(f, 1), 0));
 	fixture_free(f);
+}
+
+static void lone_promise_is_overtaken(void **state)
+{
+	renew_beside_a_lone_promise(VERIFIED_MS + REPAIRED_MS);
+}
+
+static void lone_promise_is_overtaken_while_writes_never_pause(void **state)
+{
+	renew_beside_a_lone_promise(0);
 }
 
 /* Danger: the holder has gone on with the old value, and a comparison takes its lock away. */
@@ -185,7 +270,11 @@ int main(void)
 		cmocka_unit_test(refused_extension_fetches_the_value),
 		cmocka_unit_test(refused_update_fetches_the_value),
 		cmocka_unit_test(refused_write_is_fetched),
+		cmocka_unit_test(write_during_the_question_is_fetched),
+		cmocka_unit_test(write_back_during_the_question_is_fetched),
+		cmocka_unit_test(comparison_fetches_more_values_than_fit_at_once),
 		cmocka_unit_test(lone_promise_is_overtaken),
+		cmocka_unit_test(lone_promise_is_overtaken_while_writes_never_pause),
 		cmocka_unit_test(write_of_a_minority_is_not_fetched),
 		cmocka_unit_test(learned_copy_makes_no_majority),
 		cmocka_unit_test(two_lone_writes_make_no_majority),

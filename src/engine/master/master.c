@@ -333,7 +333,7 @@ static bool on_prepare(
 	}
 	side->pb = m->b;
 	side->pb_ns = e->now.slow_ns;
-	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_EXTENDED);
+	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_OUTBID | LEASE_EXTENDED);
 	return tell_promised(e, l, reply);
 }
 
@@ -445,7 +445,7 @@ static bool on_read(
 		tell_value(e, lease_at(e, ref), reply);
 		/* The asking master refuses all writes under this ballot: the next one prepares. */
 		if (version_cmp(m->b, lease_pb(e, lease_at(e, ref))) > 0)
-			lease_at(e, ref)->flags &= (uint16_t)~LEASE_STICKY;
+			lease_at(e, ref)->flags |= LEASE_OUTBID;
 		reply->n = lease_at(e, ref)->maxn;
 		if (reply->n > reply->uid.n)
 			note_told(e, hash, reply->n);

@@ -119,6 +119,14 @@ static uint32_t entry_in_repair(struct engine *e, const struct repair *h)
 	return ref;
 }
 
+static void look_for_write(struct engine *e, uint64_t hash, struct bytes key, struct version missed)
+{
+	repair_later(e, hash, key);
+	struct repair *h = repair_of(e, hash, key);
+	if (h != NULL && version_cmp(missed, h->missed) > 0)
+		h->missed = missed;
+}
+
 /* As before: FREE, or the SHADOW that it was. */
 static void give_up(struct engine *e, struct repair *h)
 {
@@ -127,9 +135,10 @@ static void give_up(struct engine *e, struct repair *h)
 	uint64_t hash = h->hash;
 	struct bytes key = repair_key(e, h); /* it lasts until the next step */
 	bool again = h->again;
+	struct version missed = h->missed;
 	repair_free(e, h);
 	if (again)
-		repair_later(e, hash, key);
+		look_for_write(e, hash, key, missed);
 	if (ref == 0)
 		return;
 	struct lease *l = lease_at(e, ref);
@@ -205,12 +214,13 @@ void repair_value(struct engine *e, uint64_t hash, struct bytes key, struct ball
 	struct version vb, struct bytes value)
 {
 	struct sync_entry write = {.key = key, .value = value, .uid = uid, .vb = vb};
-	if (outdated_copy(e, hash, &write) == 0)
+	const struct repair *h = e->repairs.used == 0 ? NULL : repair_of(e, hash, key);
+	/* Also if it has the value of this copy: the answers that are under way may replace that.
+	 */
+	bool overtakes = h != NULL && h->missed.n != 0 && version_cmp(vb, h->missed) > 0;
+	if (!overtakes && outdated_copy(e, hash, &write) == 0)
 		return;
-	repair_hinted(e, hash, key);
-	struct repair *h = repair_of(e, hash, key);
-	if (h != NULL && h->state == REPAIR_LATER)
-		h->written = vb;
+	look_for_write(e, hash, key, vb);
 }
 
 static bool is_promised(const struct lease *l)
@@ -250,7 +260,7 @@ static void stop_voting(struct engine *e, struct repair *h)
 		ref = 0; /* LIVE */
 	}
 	if (ref == 0) {
-		repair_free(e, h);
+		give_up(e, h);
 		return;
 	}
 	lease_at(e, ref)->reports = 0;
@@ -487,7 +497,7 @@ void repair_answer(struct engine *e, unsigned from_index, const struct msg *m)
 static bool needs_repair(const struct engine *e, const struct repair *h, const struct lease *l)
 {
 	return is_promised(l) || (l->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT ||
-	       version_cmp(h->written, lease_vb(e, l)) > 0;
+	       version_cmp(h->missed, lease_vb(e, l)) > 0;
 }
 
 static void repair_due(struct engine *e, struct repair *h)

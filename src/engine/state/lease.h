@@ -27,6 +27,8 @@ enum lease_flag {
 	LEASE_SHORTENED =
 		1 << 13,          /* its holder has asked for an earlier end than others may know */
 	LEASE_REMINDED = 1 << 14, /* it is verified only because of a waiter's reminder */
+	LEASE_OUTBID = 1 << 15,   /* another master has prepared a later ballot: LEASE_STICKY does
+				   * not count until the next PREPARE */
 	LEASE_NOT_LIVE = LEASE_REPORTED | LEASE_IN_DOUBT | LEASE_IN_REPAIR,
 	LEASE_UNSEEN = LEASE_NOT_LIVE | LEASE_UNCONFIRMED, /* hidden from this node's readers */
 };

@@ -100,7 +100,8 @@ struct repair {
 	uint64_t released_n;     /* of the latest instance whose RELEASE has come meanwhile */
 	uint64_t hash;
 	struct ballot found;    /* a comparison has met this instance: its promises count, too */
-	struct version written; /* another master has this version, and another value */
+	struct version missed;  /* another master has this version, and another value */
+	struct version written; /* CHECK: the latest of such versions among the answers */
 	struct ballot uid;
 	uint32_t block; /* the key, arena */
 	uint32_t round; /* counts questions: answers to older ones are not ours */
@@ -108,7 +109,7 @@ struct repair {
 	uint16_t key_bytes;
 	uint16_t asked, answered;
 	uint8_t state;
-	bool again;      /* another lock may have been granted since it asked */
+	bool again;      /* another lock or write may have come since it asked */
 	uint8_t reports; /* CHECK: of a lock */
 	uint8_t holders; /* CHECK: of `found`, as a lock or a promise */
 	uint8_t writers; /* CHECK: masters that have accepted `written` */

@@ -358,8 +358,8 @@ bool lease_is_sticky(const struct engine *e, const struct lease *l, uint16_t slo
 {
 	/* In a slot that does not vote nothing is heard of what was promised since, and a RELEASE
 	 * does not come by. */
-	return (l->flags & LEASE_STICKY) != 0 && slot_votes(e, slot) && lease_is_live(l) &&
-	       lease_pb(e, l).cid == e->cfg.cid;
+	return (l->flags & (LEASE_STICKY | LEASE_OUTBID)) == LEASE_STICKY && slot_votes(e, slot) &&
+	       lease_is_live(l) && lease_pb(e, l).cid == e->cfg.cid;
 }
 
 struct side *lease_side(struct engine *e, struct lease *l)
