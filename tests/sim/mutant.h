@@ -70,6 +70,7 @@ enum mutant {
 	MUTANT_CEILING_DENIES,        /* ... or refuses a release that has removed its copy */
 	MUTANT_CEILING_REFUSES,       /* its CEIL ends an attempt before the others say HELD */
 	MUTANT_LIMIT_REFUSES,         /* so does the LIMIT of a master with a full table */
+	MUTANT_DOUBT_REFUSES,         /* so does the SHADOW of a master in doubt */
 	MUTANT_LIMIT_AWAITS,          /* an attempt goes on beside a blocking set of full tables */
 	MUTANT_LIMIT_DECIDES,         /* a master with a full table decides a split */
 	MUTANT_REDLOCK_AWAITS,        /* a release that another node has finished waits for all */
@@ -202,6 +203,7 @@ enum mutant {
 	MUTANT_DOUBT_UNASKED,     /* a doubt about several instances is not verified */
 	MUTANT_DOUBT_LAST_ONLY,   /* it ends although one of them is held */
 	MUTANT_DOUBT_HASTY,       /* a master is active before it has verified its doubts */
+	MUTANT_DOUBT_OUTLASTS,    /* a doubt is not verified when its lock is released */
 	MUTANT_VERIFY_CREEPS,     /* the way of an answer makes an end look later */
 	MUTANT_VERIFY_SHORT,      /* a verification takes over no later end */
 	MUTANT_VERIFY_DROPPED,    /* ... or ends with a late CONFIRM or write */

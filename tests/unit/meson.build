@@ -83,6 +83,7 @@ unit_tests = [
     ['recovery_quarantined', files('test_recovery_quarantined.c'), [fixture, engine_dep]],
     ['instant', files('test_instant.c'), [base_dep]],
     ['read_time_left', files('test_read_time_left.c'), [fixture, engine_dep]],
+    ['one_master_in_doubt', files('test_one_master_in_doubt.c'), [fixture, engine_dep]],
     ['refusals', files('test_refusals.c'), [fixture, engine_dep]],
     ['master_away', files('test_master_away.c'), [fixture, engine_dep]],
     ['release_of_half', files('test_release_of_half.c'), [fixture, engine_dep]],

@@ -519,6 +519,7 @@ static unsigned count_refusals(const struct engine *e, const struct op *op, unsi
 	if (refused == 0 || (round_count(e, op, VERDICT_HELD) == 0 && e->cfg.n_masters != 2))
 		return refused;
 	unsigned full = round_count(e, op, VERDICT_LIMIT);
+	refused -= round_count(e, op, VERDICT_SHADOW);
 	refused -= round_count(e, op, VERDICT_RESYNC) + round_count(e, op, VERDICT_CEIL);
 	return full < e->masters.blocking ? refused - full : refused;
 }

@@ -50,6 +50,12 @@ static bool is_promise_of(const struct lease *l, struct ballot uid)
 	return ballot_eq(lease_uid(l), uid) && (l->flags & LEASE_UNCONFIRMED);
 }
 
+/* A key in repair is verified afterwards. */
+static bool is_doubt_up_to(const struct lease *l, uint64_t n)
+{
+	return (l->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT && l->token <= n;
+}
+
 /* SHADOW and RESYNC: nothing is granted and nothing told; a release is sealed all the same. */
 static bool on_blocked(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
@@ -58,6 +64,9 @@ static bool on_blocked(
 	if (m->type == MSG_RELEASE || m->type == MSG_ABORT) {
 		uint64_t sealed_n = m->type == MSG_RELEASE ? ballot_above(e, m->uid.n) : m->uid.n;
 		lease_raise_maxn(e, ref, sealed_n);
+		/* Without a guard it comes from a coordinator that has heard a majority. */
+		if (m->type == MSG_RELEASE && m->b.n == 0 && is_doubt_up_to(l, m->uid.n))
+			promise_verify_now(e, ref);
 		/* A shadow does not know which version a guarded release is of. */
 		bool blind = (l->flags & LEASE_IN_DOUBT) && m->b.n != 0;
 		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->key, m->uid))
