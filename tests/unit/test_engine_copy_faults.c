@@ -489,6 +489,26 @@ static void test_copy_demoted(void **state)
 	fixture_free(f);
 }
 
+/* Danger: it says NOTREADY until a repair from its time as a master has made its longest pause. */
+static void demoted_master_waits_for_no_repair(void **state)
+{
+	struct fixture *f = fixture_new(4, NULL);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_lock_missed_by(f, 1, REPLICA, "k", "v", 60000);
+	fixture_lose(f, REPLICA, 0, MSG_SYNC);
+	for (unsigned i = 0; i < 2; i++) /* so that another repair would follow */
+		assert_true(fixture_is_ok(f, fixture_extend(f, 1, "k", "v", 60000)));
+	fixture_run_ms(f, 13000);
+	fixture_let_go(f);
+	change(f, &m, 0, REPLICA, REPLICA);
+	fixture_until_in_sync(f, &m);
+	fixture_settled(f, REPLICA);
+	fixture_run_ms(f, 100);
+	assert_true(is_whole(f));
+	assert_copy(f, "k", "v");
+	fixture_free(f);
+}
+
 /* Whom it follows is a master no more. */
 static void test_copy_master_departs(void **state)
 {
@@ -624,6 +644,7 @@ int main(void)
 		cmocka_unit_test(test_copy_promoted),
 		cmocka_unit_test(test_copy_is_no_vote_after_two_changes),
 		cmocka_unit_test(test_copy_demoted),
+		cmocka_unit_test(demoted_master_waits_for_no_repair),
 		cmocka_unit_test(test_copy_master_departs),
 		cmocka_unit_test(test_copy_of_busy_slots_lets_others_have_their_turn),
 		cmocka_unit_test(test_copy_that_was_too_slow_tries_another_master),

@@ -583,6 +583,7 @@ void recovery_settled(struct engine *e)
 		e->recovery.slot_state[i] = SLOT_SILENT;
 		e->recovery.forgetting = !e->cfg.replica;
 	}
+	repairs_end(e);
 	copy_begin(e); /* throws away what is here */
 	e->recovery.next_forget = 0;
 	recovery_look_at(e, e->now.slow_ns);

@@ -114,6 +114,8 @@ bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns
 /* Another master holds the same instance as @l: take over its end, if that is later. */
 void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s);
 void repair_answer(struct engine *e, unsigned from_index, const struct msg *m);
+/* This node is no master any more: the next ticks give up all repairs. */
+void repairs_end(struct engine *e);
 void repairs_tick(struct engine *e);
 
 /* ---- promise.c: promises that nobody confirms, and locks to verify ---- */

@@ -167,7 +167,7 @@ static void give_up_for_now(struct engine *e, struct repair *h)
 
 void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 {
-	if (e->cfg.n_masters == 1 || master_lingers(e))
+	if (e->cfg.n_masters == 1 || e->masters.self_index == NO_MASTER || master_lingers(e))
 		return;
 	struct repair *h = repair_of(e, hash, key);
 	uint64_t due_ns = e->now.slow_ns + e->attempt_ns / LATER_PARTS;
@@ -532,6 +532,14 @@ static void repair_due(struct engine *e, struct repair *h)
 	case REPAIR_FREE:
 		CHECK(false);
 	}
+}
+
+void repairs_end(struct engine *e)
+{
+	CHECK(e->masters.self_index == NO_MASTER);
+	for (uint32_t ref = 1; e->repairs.used != 0 && ref <= e->repairs.touched; ref++)
+		if (repair_at(e, ref)->state != REPAIR_FREE)
+			again_at(e, repair_at(e, ref), e->now.slow_ns);
 }
 
 void repairs_tick(struct engine *e)
