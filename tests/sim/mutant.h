@@ -152,6 +152,8 @@ enum mutant {
 	MUTANT_ORIGINAL_AGAIN,     /* ... if the last write has only renewed it */
 	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
+	MUTANT_ROUND_HASTY,        /* no repeated lock or read waits for a far master */
+	MUTANT_ROUND_SITS,         /* ... or the first one waits as long as the last */
 	MUTANT_EXTEND_SITS,        /* ... or, if it has changed the value, after a whole attempt */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */

@@ -39,11 +39,12 @@ static void holder_renews_by_an_idempotent_lock(void **state)
 	fixture_free(f);
 }
 
-static void stranger_hears_held_at_once(void **state)
+static void stranger_hears_held_in_one_round(void **state)
 {
 	uint64_t token;
 	struct fixture *f = doubted_by_3(&token);
 	assert_int_equal(fixture_outcome(f, fixture_lock(f, 1, "k", "w", LEASE_MS)), OUT_HELD);
+	assert_int_equal(fixture_stats(f, 1).retries, 0);
 	fixture_free(f);
 }
 
@@ -63,7 +64,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(holder_renews_by_an_idempotent_lock),
-		cmocka_unit_test(stranger_hears_held_at_once),
+		cmocka_unit_test(stranger_hears_held_in_one_round),
 		cmocka_unit_test(release_ends_the_doubt),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -511,8 +511,7 @@ static bool is_split(const struct engine *e, const struct op *op)
 }
 
 /* Count the answers that are no vote. Where one master holds the key, or of two masters, those that
- * cannot vote now are left out: the missing answers may say HELD, and a new attempt would end as
- * early. */
+ * cannot vote now are left out: the missing answers may say HELD, which saves further attempts. */
 static unsigned count_refusals(const struct engine *e, const struct op *op, unsigned votes)
 {
 	unsigned refused = count_bits(op->answered) - votes;
@@ -522,6 +521,28 @@ static unsigned count_refusals(const struct engine *e, const struct op *op, unsi
 	refused -= round_count(e, op, VERDICT_SHADOW);
 	refused -= round_count(e, op, VERDICT_RESYNC) + round_count(e, op, VERDICT_CEIL);
 	return full < e->masters.blocking ? refused - full : refused;
+}
+
+/* The missing answers may show a lock, or a promise that this client can adopt. In other races the
+ * rivals need the votes back. */
+static bool may_prove_held(const struct engine *e, const struct op *op)
+{
+	struct failure f = explain(e, op);
+	bool adopts = op->idempotent && round_count(e, op, VERDICT_HELD) > 0;
+	return !f.held_by_one && !f.promised_to_one && (adopts || f.held_confirmed > 0);
+}
+
+/* A blocking set has refused, and other masters have yet to answer. */
+static void blocked(struct engine *e, struct op *op)
+{
+	bool patient = op->attempts > 1 && may_prove_held(e, op);
+	if (!patient && !refusals_differ(e, op)) {
+		failed(e, op);
+		return;
+	}
+	round_wait(e, op);
+	if (patient)
+		round_wait_longer(e, op, op->attempts - 1U, lease_window_ns(e, op));
 }
 
 void lock_answered(struct engine *e, struct op *op)
@@ -535,10 +556,8 @@ void lock_answered(struct engine *e, struct op *op)
 		grant(e, op, votes);
 	else if (!in_window || is_split(e, op))
 		failed(e, op);
-	else if (refused >= e->masters.blocking && refusals_differ(e, op))
-		round_wait(e, op);
 	else if (refused >= e->masters.blocking)
-		failed(e, op);
+		blocked(e, op);
 }
 
 static void stop_waiting(struct engine *e, struct op *op)

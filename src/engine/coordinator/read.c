@@ -139,9 +139,9 @@ static void read_again(struct engine *e, struct op *op)
 		highest = op->answers[i].n > highest ? op->answers[i].n : highest;
 		highest = op->answers[i].uid.n > highest ? op->answers[i].uid.n : highest;
 	}
-	if (op->polled)
+	if (op->attempts > 0)
 		op->seal_n = highest;
-	op->polled = true;
+	op->attempts += op->attempts < UINT8_MAX;
 	op_retry_later(e, op);
 }
 
@@ -188,6 +188,7 @@ void read_answered(struct engine *e, struct op *op)
 	} else if (told >= e->masters.majority) {
 		round_wait_unprepared(e, op, e->attempt_ns); /* the rest may settle it */
 		round_wait_for_accepted(e, op);
+		round_wait_longer(e, op, op->attempts, e->attempt_ns);
 	}
 }
 

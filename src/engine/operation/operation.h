@@ -102,6 +102,9 @@ void round_wait_unprepared(struct engine *e, struct op *op, uint64_t window_ns);
 /* Make such a wait longer if an answer is a learned copy: masters further away may have accepted
  * that value. Each write-back lengthens the lease, and leaves learned copies for the next one. */
 void round_wait_for_accepted(struct engine *e, struct op *op);
+/* Make such a wait twice as long for each of the @failed rounds before, up to half of @window_ns.
+ * Else no round would hear a far master. Not at once, for that master may be dead. */
+void round_wait_longer(struct engine *e, struct op *op, unsigned failed, uint64_t window_ns);
 /* True: fewer than a majority are linked, but the masters changed a moment ago, so the operation
  * tries again later. */
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask);

@@ -63,6 +63,17 @@ void round_wait_for_accepted(struct engine *e, struct op *op)
 		op_timer(e, op, due_ns);
 }
 
+void round_wait_longer(struct engine *e, struct op *op, unsigned failed, uint64_t window_ns)
+{
+	enum { DOUBLINGS = 5 };
+	if (failed == 0 || !round_is_awaited(e, op))
+		return;
+	unsigned halvings = failed < DOUBLINGS ? DOUBLINGS - failed : 0;
+	uint64_t due_ns = op->t0_ns + (window_ns / 2 >> halvings);
+	if (due_ns > op->timer_ns)
+		op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
+}
+
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
 {
 	if (count_bits(mask) >= e->masters.majority)

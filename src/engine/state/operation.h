@@ -70,7 +70,7 @@ struct op {
 	uint8_t kind, asked_kind; /* enum op_kind; what it does, what its client asked for */
 	uint8_t goal;
 	uint8_t accept;
-	uint8_t attempts; /* LOCK: in a row without parking */
+	uint8_t attempts; /* LOCK: in a row without parking. READ: that have decided nothing */
 	uint16_t slot;
 	uint16_t asked, answered; /* bit per master index */
 	uint16_t told;            /* those whose struct answer says something */
@@ -98,11 +98,11 @@ struct op {
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
 	bool renewed;    /* ... it has written the value under a ballot of its own */
 	bool has_waited; /* LOCK WAIT: it has been queued or parked */
-	bool in_run, polled,
-		called; /* called: LOCK WAIT was woken during its attempt, and tries once more */
-	bool repeated;  /* LOCK: the TRYLOCK of this attempt was sent again */
-	bool detoured;  /* RELEASED: a master that has acknowledged it was asked to pass it on */
-	bool saw_end; /* LOCK WAIT: since its last attempt a lock has ended here, and none begun */
+	bool in_run;
+	bool called;   /* LOCK WAIT: it was woken during its attempt, and tries once more */
+	bool repeated; /* LOCK: the TRYLOCK of this attempt was sent again */
+	bool detoured; /* RELEASED: a master that has acknowledged it was asked to pass it on */
+	bool saw_end;  /* LOCK WAIT: since its last attempt a lock has ended here, and none begun */
 	bool has_ticket;     /* LOCK WAIT, parked: another node has acknowledged it */
 	bool handed;         /* LOCK WAIT: woken to send its attempt right behind the RELEASE */
 	uint8_t heard;       /* LOCK, READ: how many masters answered the round that failed last */
