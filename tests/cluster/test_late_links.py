@@ -54,6 +54,16 @@ class LateLinks(TestCase):
             with cluster[3].client() as holder:
                 self.granted(holder.cmd("EXTEND", "k", "holder", LEASE_MS))
 
+    def test_a_quorum_read_hears_the_far_master(self) -> None:
+        """Another danger: master 1 lacks the lock and always answers first, and node 2 says NOQUORUM."""
+        with ProxiedCluster(3, **PATIENT) as cluster:
+            cluster.start()
+            cluster.cut(TO_AND_FROM_3[:2], "drop")
+            cluster.rule(TO_AND_FROM_3[2:], {"delay": [20, 20]})
+            with cluster[3].client() as holder, cluster[2].client() as reader:
+                self.granted(holder.cmd("LOCK", "k", "holder", LEASE_MS))
+                self.assertEqual(reader.cmd("READ", "k", "QUORUM"), b"holder")
+
     def test_a_write_that_was_missed_is_fetched(self) -> None:
         """Another danger: master 3 shows the old value for as long as the lock is held."""
         with ProxiedCluster(3, threads=2, **PATIENT) as cluster:
