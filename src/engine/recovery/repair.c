@@ -374,6 +374,16 @@ static void ask(struct engine *e, struct repair *h, enum repair_state state)
 	again_at(e, h, e->now.slow_ns + e->attempt_ns);
 }
 
+/* REPAIR_CHECK: a nearer master may have missed a release, and have reported the lock before. */
+static void prefer_later_lock(struct repair *h, const struct sync_entry *s)
+{
+	bool is_lock = !(s->flags & (SYNC_SHADOW | SYNC_GONE | SYNC_UNCONFIRMED));
+	if (!is_lock || s->uid.n <= h->uid.n)
+		return;
+	h->uid = (struct ballot){0};
+	h->reports = 0;
+}
+
 static bool tells_of(const struct sync_entry *s, const struct repair *h)
 {
 	return !(s->flags & (SYNC_SHADOW | SYNC_GONE)) &&
@@ -480,8 +490,11 @@ void repair_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	h->answered |= bit;
 	struct sync_entry s;
 	struct bytes rest = m->value;
-	bool holds = m->verdict == VERDICT_SYNC && report_next(e, &rest, &s) &&
-		     bytes_eq(s.key, repair_key(e, h)) && tells_of(&s, h);
+	bool has_key = m->verdict == VERDICT_SYNC && report_next(e, &rest, &s) &&
+		       bytes_eq(s.key, repair_key(e, h));
+	if (has_key && h->state == REPAIR_CHECK)
+		prefer_later_lock(h, &s);
+	bool holds = has_key && tells_of(&s, h);
 	uint32_t outdated = holds ? outdated_copy(e, h->hash, &s) : 0;
 	if (outdated != 0)
 		check_value(e, h, outdated, &s);
