@@ -133,6 +133,7 @@ enum mutant {
 	MUTANT_REGRANT_HELD,    /* a dropped grant cannot have been adopted */
 	MUTANT_REGRANT_TAKEN,   /* the next waiter takes a dropped grant for a lock */
 	MUTANT_WAIT_BUSY,       /* a wait behind the winner of a race ends BUSY */
+	MUTANT_WAIT_OVERRUNS,   /* beside a doubt, attempts go on after the wait */
 	MUTANT_UPDATE_MINORITY, /* one acknowledgement is a write */
 	MUTANT_UPDATE_UNPREPARED,  /* nobody is asked before a write */
 	MUTANT_UPDATE_FIRST_REPLY, /* not the highest version, but the first */
@@ -154,6 +155,7 @@ enum mutant {
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
 	MUTANT_ROUND_HASTY,        /* no repeated lock or read waits for a far master */
 	MUTANT_ROUND_SITS,         /* ... or the first one waits as long as the last */
+	MUTANT_ROUND_KEEPS_VOTES,  /* ... or a rival waits with its votes */
 	MUTANT_EXTEND_SITS,        /* ... or, if it has changed the value, after a whole attempt */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */

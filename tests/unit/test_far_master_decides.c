@@ -72,6 +72,26 @@ static void client_adopts_the_attempt_of_its_dead_node(void **state)
 	}
 }
 
+/* The other danger: a loser waits for master 4, and keeps the vote that the winner needs. For this
+ * key it is not master 3 that decides a split. */
+static void idempotent_rivals_do_not_wait_with_votes(void **state)
+{
+	struct fixture *f = near_masters(4, 4);
+	f->way_ms[4][3] = 200;
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_lose(f, 1, 4, MSG_TRYLOCK);
+	(void)fixture_lock(f, 1, "a", "winner", LEASE_MS);
+	fixture_run_ms(f, 5);
+	(void)fixture_lock_idempotent(f, 3, "a", "loser", LEASE_MS, 0);
+	uint64_t promised_ms = 0;
+	for (unsigned ms = 0; ms < 400; ms++) {
+		fixture_run_ms(f, 1);
+		promised_ms += fixture_stats(f, 3).promises;
+	}
+	assert_in_range(promised_ms, 1, 100);
+	fixture_free(f);
+}
+
 /* Master 3 has just lost its power, and master 1 has yet to vote for the lock. */
 static void quorum_read_does_not_sit_out_a_dead_master(void **state)
 {
@@ -93,6 +113,7 @@ int main(void)
 		cmocka_unit_test(quorum_read_hears_it),
 		cmocka_unit_test(lock_hears_it_beside_a_rivals_promise),
 		cmocka_unit_test(client_adopts_the_attempt_of_its_dead_node),
+		cmocka_unit_test(idempotent_rivals_do_not_wait_with_votes),
 		cmocka_unit_test(quorum_read_does_not_sit_out_a_dead_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -48,6 +48,18 @@ static void stranger_hears_held_in_one_round(void **state)
 	fixture_free(f);
 }
 
+/* Master 2 has lost its power. Danger: the waiter goes on for the time of an operation. */
+static void short_wait_ends_with_its_attempt(void **state)
+{
+	uint64_t token;
+	struct fixture *f = doubted_by_3(&token);
+	fixture_pause(f, 2, true);
+	uint64_t tag = fixture_lock_wait(f, 1, "k", "w", LEASE_MS, 100);
+	fixture_run_ms(f, 600);
+	assert_int_equal(fixture_outcome(f, tag), OUT_HELD);
+	fixture_free(f);
+}
+
 /* Danger: the doubt outlasts the lock, and shuts the key when the next master stops. */
 static void release_ends_the_doubt(void **state)
 {
@@ -65,6 +77,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(holder_renews_by_an_idempotent_lock),
 		cmocka_unit_test(stranger_hears_held_in_one_round),
+		cmocka_unit_test(short_wait_ends_with_its_attempt),
 		cmocka_unit_test(release_ends_the_doubt),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -476,10 +476,11 @@ static void failed(struct engine *e, struct op *op)
 		op->refusal = OUT_NOQUORUM;
 
 	/* A promise on a majority is as good as held for who would adopt it, and for who has time.
-	 */
-	bool has_time = op->wait && op->attempts > 3 && e->now.fast_ns < lock_wait_until_ns(e, op);
+	 * A waiter without time needs a confirmed copy. */
+	bool has_time = e->now.fast_ns < lock_wait_until_ns(e, op);
+	bool believes = op->wait && (has_time ? op->attempts > 3 : f.held_confirmed > 0);
 	bool settled = f.held_by_one || (f.promised_to_one && op->idempotent) ||
-		       (f.in_the_way && has_time);
+		       (f.in_the_way && believes);
 	if (f.limit >= e->masters.blocking || settled || is_last_attempt(e, op)) {
 		withdraw(e, op);
 		op->prev = (struct ballot){0};
@@ -523,12 +524,13 @@ static unsigned count_refusals(const struct engine *e, const struct op *op, unsi
 	return full < e->masters.blocking ? refused - full : refused;
 }
 
-/* The missing answers may show a lock, or a promise that this client can adopt. In other races the
+/* The missing answers may show a lock, or a promise that this client can adopt. In a race the
  * rivals need the votes back. */
 static bool may_prove_held(const struct engine *e, const struct op *op)
 {
 	struct failure f = explain(e, op);
-	bool adopts = op->idempotent && round_count(e, op, VERDICT_HELD) > 0;
+	bool adopts = op->idempotent && round_count(e, op, VERDICT_HELD) > 0 &&
+		      round_count(e, op, VERDICT_ACK) == 0;
 	return !f.held_by_one && !f.promised_to_one && (adopts || f.held_confirmed > 0);
 }
 
