@@ -169,6 +169,23 @@ static void extension_that_was_not_heard_of_is_not_called_nothing(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 has taken the release and died. Master 2 gets it late, after the end of the wait. */
+static void short_wait_does_not_call_a_released_key_held(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "a", "x", 30000);
+	fixture_delay(f, 1, 2, MSG_RELEASE);
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "a", "x")));
+	fixture_crash(f, 3);
+	f->way_ms[2][1] = 5;
+	uint64_t tag = fixture_lock_wait(f, 1, "a", "y", 30000, 1);
+	fixture_run_ms(f, 10);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -182,6 +199,7 @@ int main(void)
 		cmocka_unit_test(stranger_hears_notowner_where_a_master_has_missed_a_write),
 		cmocka_unit_test(half_a_write_does_not_make_an_idempotent_lock_anothers),
 		cmocka_unit_test(extension_that_was_not_heard_of_is_not_called_nothing),
+		cmocka_unit_test(short_wait_does_not_call_a_released_key_held),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

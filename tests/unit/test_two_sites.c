@@ -48,7 +48,8 @@ static void old_lock_of_the_neighbour_hides_no_later_one(void **state)
 {
 	struct fixture *f = cut_off_with_an_old_lock();
 	link_again(f, 4, 1, 3);
-	fixture_run_ms(f, 900);
+	fixture_run_ms(f, REPAIRED_MS);
+	fixture_assert_copy(f, 4, "k", "new");
 	link_again(f, 5, 1, 3);
 	assert_two_may_die(f);
 }
@@ -65,11 +66,28 @@ static void verification_remembers_the_later_lock(void **state)
 	assert_two_may_die(f);
 }
 
+/* The neighbour has the later instance, but that has lost a race between equal values. */
+static void extended_loser_hides_no_lock(void **state)
+{
+	struct fixture *f = fixture_new(5, fixture_one_slot);
+	fixture_lose(f, 1, 4, MSG_TRYLOCK);
+	fixture_lock_missed_by(f, 1, 5, "k", "new", LEASE_MS);
+	fixture_lose(f, 2, 5, MSG_TRYLOCK);
+	fixture_lose(f, 2, 4, MSG_ABORT);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "new", LEASE_MS)), OUT_HELD);
+	assert_int_equal(fixture_stats(f, 4).promises, 1);
+	assert_true(fixture_is_ok(f, fixture_extend(f, 1, "k", "new", LEASE_MS)));
+	for (unsigned id = 1; id <= 3; id++)
+		f->way_ms[id][5] = 20;
+	assert_two_may_die(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(old_lock_of_the_neighbour_hides_no_later_one),
 		cmocka_unit_test(verification_remembers_the_later_lock),
+		cmocka_unit_test(extended_loser_hides_no_lock),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -476,9 +476,10 @@ static void failed(struct engine *e, struct op *op)
 		op->refusal = OUT_NOQUORUM;
 
 	/* A promise on a majority is as good as held for who would adopt it, and for who has time.
-	 * A waiter without time needs a confirmed copy. */
+	 * A waiter without time needs more: a single copy may only lack its RELEASE. */
 	bool has_time = e->now.fast_ns < lock_wait_until_ns(e, op);
-	bool believes = op->wait && (has_time ? op->attempts > 3 : f.held_confirmed > 0);
+	bool doubted = f.held_confirmed > 0 && round_count(e, op, VERDICT_SHADOW) > 0;
+	bool believes = op->wait && (has_time ? op->attempts > 3 : doubted);
 	bool settled = f.held_by_one || (f.promised_to_one && op->idempotent) ||
 		       (f.in_the_way && believes);
 	if (f.limit >= e->masters.blocking || settled || is_last_attempt(e, op)) {

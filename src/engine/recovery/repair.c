@@ -374,11 +374,15 @@ static void ask(struct engine *e, struct repair *h, enum repair_state state)
 	again_at(e, h, e->now.slow_ns + e->attempt_ns);
 }
 
-/* REPAIR_CHECK: a nearer master may have missed a release, and have reported the lock before. */
+/* REPAIR_CHECK: a nearer master may have missed a release, and have reported the lock before. But
+ * the later one may be a loser that an EXTEND has confirmed, until its master has verified it. */
 static void prefer_later_lock(struct repair *h, const struct sync_entry *s)
 {
 	bool is_lock = !(s->flags & (SYNC_SHADOW | SYNC_GONE | SYNC_UNCONFIRMED));
-	if (!is_lock || s->uid.n <= h->uid.n)
+	if (!is_lock || ballot_eq(s->uid, h->uid))
+		return;
+	h->unsaid |= h->reports > 0;
+	if (s->uid.n <= h->uid.n)
 		return;
 	h->uid = (struct ballot){0};
 	h->reports = 0;
@@ -458,7 +462,7 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 	repair_free(e, h);
 }
 
-/* Not all could report: their slots do not vote yet. */
+/* Not all could report, for their slots do not vote yet; or they differ about the lock. */
 static bool ask_later(struct engine *e, struct repair *h)
 {
 	if (h->state != REPAIR_CHECK || !h->unsaid || ++h->tries == TRIES)

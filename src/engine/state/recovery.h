@@ -115,7 +115,7 @@ struct repair {
 	uint8_t holders; /* CHECK: of `found`, as a lock or a promise */
 	uint8_t writers; /* CHECK: masters that have accepted `written` */
 	uint8_t tries;   /* CHECK */
-	bool unsaid;     /* CHECK: a master could not report */
+	bool unsaid;     /* CHECK: a master could not report, or has another lock */
 	bool of_pass;
 	bool rival; /* LATER: enough others hold it, but this master has promised it to a rival */
 };
