@@ -72,6 +72,19 @@ static void release_ends_the_doubt(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the verification seals a young lock whose votes are still under way. */
+static void release_of_an_earlier_lock_begins_no_verification(void **state)
+{
+	uint64_t token;
+	struct fixture *f = doubted_by_3(&token);
+	uint64_t before = f->messages;
+	fixture_msg(f, 2, 3,
+		(struct msg){.type = MSG_RELEASE, .key = bytes_str("k"), .uid = {token - 2, 1}});
+	fixture_settle(f);
+	assert_in_range(f->messages - before, 0, 2); /* the RELEASE and its answer */
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -79,6 +92,7 @@ int main(void)
 		cmocka_unit_test(stranger_hears_held_in_one_round),
 		cmocka_unit_test(short_wait_ends_with_its_attempt),
 		cmocka_unit_test(release_ends_the_doubt),
+		cmocka_unit_test(release_of_an_earlier_lock_begins_no_verification),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
