@@ -155,6 +155,7 @@ enum mutant {
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
 	MUTANT_ROUND_HASTY,        /* no repeated lock or read waits for a far master */
 	MUTANT_ROUND_SITS,         /* ... or the first one waits as long as the last */
+	MUTANT_ROUND_NEAR,         /* ... or no wait grows with the round trip */
 	MUTANT_ROUND_KEEPS_VOTES,  /* ... or a rival waits with its votes */
 	MUTANT_EXTEND_SITS,        /* ... or, if it has changed the value, after a whole attempt */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */

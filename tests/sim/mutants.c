@@ -134,6 +134,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_EXTEND_DAWDLES] = "extend-dawdles",
 	[MUTANT_ROUND_HASTY] = "round-hasty",
 	[MUTANT_ROUND_SITS] = "round-sits",
+	[MUTANT_ROUND_NEAR] = "round-near",
 	[MUTANT_ROUND_KEEPS_VOTES] = "round-keeps-votes",
 	[MUTANT_EXTEND_SITS] = "extend-sits",
 	[MUTANT_STRANGER_WRITES] = "stranger-writes",

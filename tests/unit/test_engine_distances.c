@@ -24,33 +24,39 @@ static void refused_stranger_lengthens_no_lease(void **state)
 }
 
 /* Master 2 is near to both others, which are far from each other. The holder writes, and dies. */
-static void polling_lengthens_no_written_lease(bool reads)
+static void polling_lengthens_no_written_lease(bool reads, unsigned near_ms, unsigned far_ms)
 {
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
-	fixture_move_apart(f, 2);
-	f->way_ms[1][3] = f->way_ms[3][1] = 15;
+	fixture_move_apart(f, near_ms);
+	f->way_ms[1][3] = f->way_ms[3][1] = far_ms;
 	(void)fixture_lock(f, 2, "k", "first", 5000);
 	fixture_run_ms(f, 100);
 	(void)fixture_update(f, 1, "k", "first", "dead");
+	fixture_run_ms(f, UINT64_C(5) * near_ms); /* this write lengthens the lease by less */
 	for (unsigned i = 0; i < 48; i++) {
 		unsigned id = i % 2 == 0 ? 3 : 1;
 		fixture_run_ms(f, 100);
 		(void)(reads ? fixture_read(f, id, "k", true)
 			     : fixture_release(f, id, "k", "stranger"));
 	}
-	fixture_run_ms(f, 200);
+	fixture_run_ms(f, 190);
 	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", TTL_MS)), OUT_OK);
 	fixture_free(f);
 }
 
 static void readers_write_no_accepted_value_back(void **state)
 {
-	polling_lengthens_no_written_lease(true);
+	polling_lengthens_no_written_lease(true, 2, 15);
+}
+
+static void far_readers_write_no_accepted_value_back(void **state)
+{
+	polling_lengthens_no_written_lease(true, 30, 85);
 }
 
 static void strangers_write_no_accepted_value_back(void **state)
 {
-	polling_lengthens_no_written_lease(false);
+	polling_lengthens_no_written_lease(false, 2, 15);
 }
 
 /* Danger: each write-back waits until the next one overtakes it, and the holder waits for all. */
@@ -179,6 +185,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(refused_stranger_lengthens_no_lease),
 		cmocka_unit_test(readers_write_no_accepted_value_back),
+		cmocka_unit_test(far_readers_write_no_accepted_value_back),
 		cmocka_unit_test(strangers_write_no_accepted_value_back),
 		cmocka_unit_test(strangers_finish_a_write_beside_a_far_master),
 		cmocka_unit_test(one_pause_counts_as_one_slow_round),

@@ -103,7 +103,7 @@ static void far_answer_is_awaited_before_a_write(void **state)
 /* Danger: the same wait for a master that is silent leaves a short lease no time for the write. */
 static void short_lease_waits_for_no_silent_master(void **state)
 {
-	enum { SHORT_MS = 300 };
+	enum { SHORT_MS = 240 };
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
 	fixture_move_apart(f, WAY_MS);
 	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "held", SHORT_MS)), OUT_OK);

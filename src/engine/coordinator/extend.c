@@ -108,7 +108,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 	else if (mismatch_decided(e, op) || other - mismatch >= enough)
 		refused(e, op, OUT_NOTOWNER);
 	else if (!all_in && mismatch > 0 && is_half_written(e, op, uid, acks))
-		round_wait_unprepared(e, op, lease_window_ns(e, op));
+		round_wait(e, op, 0, lease_window_ns(e, op));
 	else if (!all_in && mismatch > 0 && !stranger)
 		return; /* the rest decides whether there is a write to finish */
 	else if (!nowhere && is_half_written(e, op, uid, acks))
@@ -157,7 +157,7 @@ void extend_answered(struct engine *e, struct op *op)
 		not_extended(e, op, uid, acks);
 	} else if (is_half_written(e, op, uid, acks)) {
 		/* The others may settle which version it is. */
-		round_wait_unprepared(e, op, lease_window_ns(e, op));
+		round_wait(e, op, 0, lease_window_ns(e, op));
 	}
 }
 

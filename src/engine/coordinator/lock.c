@@ -539,13 +539,10 @@ static bool may_prove_held(const struct engine *e, const struct op *op)
 static void blocked(struct engine *e, struct op *op)
 {
 	bool patient = op->attempts > 1 && may_prove_held(e, op);
-	if (!patient && !refusals_differ(e, op)) {
+	if (patient || refusals_differ(e, op))
+		round_wait(e, op, patient ? op->attempts - 1U : 0, lease_window_ns(e, op));
+	else
 		failed(e, op);
-		return;
-	}
-	round_wait(e, op);
-	if (patient)
-		round_wait_longer(e, op, op->attempts - 1U, lease_window_ns(e, op));
 }
 
 void lock_answered(struct engine *e, struct op *op)

@@ -186,9 +186,8 @@ void read_answered(struct engine *e, struct op *op)
 	} else if (round_outstanding(op) == 0) {
 		undecided(e, op);
 	} else if (told >= e->masters.majority) {
-		round_wait_unprepared(e, op, e->attempt_ns); /* the rest may settle it */
-		round_wait_for_accepted(e, op);
-		round_wait_longer(e, op, op->attempts, e->attempt_ns);
+		unsigned least = round_patience_for_accepted(e, op);
+		round_wait(e, op, op->attempts > least ? op->attempts : least, e->attempt_ns);
 	}
 }
 

@@ -19,12 +19,12 @@ void shorten_start(struct engine *e, struct op *op)
 	op_go(e, op, OPS_ACCEPT);
 }
 
-bool shorten_awaits_promises(const struct engine *e, const struct op *op)
+bool shorten_cuts_a_promise(const struct engine *e, const struct op *op)
 {
 	for (unsigned i = 0; op->exact && i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_PROMISE &&
 			op->answers[i].remaining_ns > asked_ns(op))
-			return round_is_awaited(e, op);
+			return true;
 	return false;
 }
 

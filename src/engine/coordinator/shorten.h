@@ -12,9 +12,9 @@
 bool shorten_is_due(const struct engine *e, const struct op *op, const struct lease *l);
 /* Write the value anew. @op holds it as its new value. */
 void shorten_start(struct engine *e, struct op *op);
-/* True if a master may still promise that would else keep a later end. As queue owner it would wake
- * nobody. */
-bool shorten_awaits_promises(const struct engine *e, const struct op *op);
+/* True if a promise tells of a later end than @op asks for. A master whose promise is not counted
+ * would keep that end, and as queue owner wake nobody. */
+bool shorten_cuts_a_promise(const struct engine *e, const struct op *op);
 /* Count the masters that acknowledged the round and let go of the key in time. The key is free when
  * a majority has let go. */
 unsigned shorten_count(const struct engine *e, const struct op *op);

@@ -455,7 +455,7 @@ static void round_lost(struct engine *e, struct op *op)
 
 /* The holder has no time to lose. A reader or a stranger has: it may then need no write-back. A
  * stranger waits in its trial, for the next stranger would overtake a ballot that waits. */
-static void wait_for_promises(struct engine *e, struct op *op)
+static unsigned patience_for_promises(const struct engine *e, const struct op *op)
 {
 	bool stranger = op->trial, changed = false;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
@@ -465,9 +465,10 @@ static void wait_for_promises(struct engine *e, struct op *op)
 		stranger &= is_foreign(e, op, a->uid.n, answer_value(e, a));
 		changed |= !is_original(a->op_id);
 	}
-	round_wait(e, op);
-	if (op->goal == GOAL_READ || (stranger && changed))
-		round_wait_for_accepted(e, op);
+	if (shorten_cuts_a_promise(e, op))
+		return 1;
+	bool has_time = op->goal == GOAL_READ || (stranger && changed);
+	return has_time ? round_patience_for_accepted(e, op) : 0;
 }
 
 void prepare_answered(struct engine *e, struct op *op)
@@ -483,10 +484,8 @@ void prepare_answered(struct engine *e, struct op *op)
 		/* Only who is counted can be a witness, so the others get a moment. */
 		if (round_outstanding(op) == 0)
 			prepared(e, op, uid);
-		else if (shorten_awaits_promises(e, op))
-			round_wait_for(e, op, UINT64_MAX);
 		else
-			wait_for_promises(e, op);
+			round_wait(e, op, patience_for_promises(e, op), e->attempt_ns);
 	} else {
 		(void)leave_the_silent(e, op);
 	}

@@ -92,19 +92,13 @@ void round_repeat(struct engine *e, const struct op *op, struct msg *m);
 /* Send @m to the masters of @mask, this node's included, and ask for no answer. */
 void op_tell(struct engine *e, const struct op *op, struct msg *m, uint16_t mask);
 void round_answer(struct engine *e, unsigned from_index, const struct msg *m);
-/* A majority has answered. Give the other masters @ns more, but 25 ms at most. */
-void round_wait_for(struct engine *e, struct op *op, uint64_t ns);
-/* The same for two round trips. */
-void round_wait(struct engine *e, struct op *op);
-/* The same for a round that has no promises to lose: it may last for half of @window_ns. Without
- * the last answers it would begin a write that they may make needless. */
-void round_wait_unprepared(struct engine *e, struct op *op, uint64_t window_ns);
-/* Make such a wait longer if an answer is a learned copy: masters further away may have accepted
- * that value. Each write-back lengthens the lease, and leaves learned copies for the next one. */
-void round_wait_for_accepted(struct engine *e, struct op *op);
-/* Make such a wait twice as long for each of the @failed rounds before, up to half of @window_ns.
- * Else no round would hear a far master. Not at once, for that master may be dead. */
-void round_wait_longer(struct engine *e, struct op *op, unsigned failed, uint64_t window_ns);
+/* The round could go on, but the missing answers may save work. Wait two round trips for them. With
+ * a @patience of 1, 2, 3, ... wait 25, 50, 100, ... ms for a far master: not long at once, for that
+ * master may be dead. The answers of the round count for @window_ns. */
+void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t window_ns);
+/* 0, unless an answer is a learned copy: masters further away may have accepted that value. Each
+ * write-back lengthens the lease, and leaves learned copies for the next one. */
+unsigned round_patience_for_accepted(const struct engine *e, const struct op *op);
 /* True: fewer than a majority are linked, but the masters changed a moment ago, so the operation
  * tries again later. */
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask);

@@ -6,6 +6,8 @@
 enum {
 	REPEAT_LOAD_US = 10, /* for each round and key: repetitions stay a small part of the work */
 	REPEAT_RTTS = 4,
+	LEARNED_PATIENCE = 3, /* 100 ms, and four round trips */
+	PATIENCE_MAX = 16,    /* beyond any attempt-time */
 };
 
 uint64_t repeat_load_ns(const struct engine *e)
@@ -24,54 +26,38 @@ uint64_t round_again_ns(const struct engine *e)
 	return least_ns > rtts_ns ? least_ns : rtts_ns;
 }
 
-void round_wait_for(struct engine *e, struct op *op, uint64_t ns)
+static uint64_t at_most(uint64_t ns, uint64_t most_ns)
+{
+	return ns < most_ns ? ns : most_ns;
+}
+
+static uint64_t at_least(uint64_t ns, uint64_t least_ns)
+{
+	return ns > least_ns ? ns : least_ns;
+}
+
+void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t window_ns)
 {
 	/* Short of T_prom together with what follows, or rivals take turns in vain. */
-	uint64_t most_ns = PROMISE_CAP_MS * NS_PER_MS / 2;
-	uint64_t due_ns = e->now.fast_ns + (ns < most_ns ? ns : most_ns);
-	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
+	const uint64_t moment_ns = PROMISE_CAP_MS * NS_PER_MS / 2;
+	patience = round_is_awaited(e, op) ? (unsigned)at_most(patience, PATIENCE_MAX) : 0;
+	uint64_t wait_ns = 2 * e->rtt_ns;
+	if (patience != 0)
+		wait_ns = at_least(wait_ns, at_least(e->rtt_ns, moment_ns) << (patience - 1));
+
+	bool has_promises = op->state == OPS_LOCK_TRY || op->state == OPS_PREPARE;
+	uint64_t last_ns = e->now.fast_ns + moment_ns;
+	if (!has_promises || patience > 1)
+		last_ns = at_least(last_ns, op->t0_ns + window_ns / 2);
+	op_timer(e, op, at_most(e->now.fast_ns + wait_ns, at_most(last_ns, op->deadline_ns)));
 }
 
-void round_wait(struct engine *e, struct op *op)
+unsigned round_patience_for_accepted(const struct engine *e, const struct op *op)
 {
-	round_wait_for(e, op, 2 * e->rtt_ns);
-}
-
-/* The estimate of a round trip may be too long after a pause, so the time of this round bounds it.
- */
-void round_wait_unprepared(struct engine *e, struct op *op, uint64_t window_ns)
-{
-	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
-	uint64_t due_ns = e->now.fast_ns + 2 * (took_ns < e->rtt_ns ? took_ns : e->rtt_ns);
-	uint64_t last_ns = op->t0_ns + window_ns / 2;
-	due_ns = due_ns < last_ns ? due_ns : last_ns;
-	round_wait(e, op);
-	if (due_ns > op->timer_ns && due_ns < op->deadline_ns)
-		op_timer(e, op, due_ns);
-}
-
-void round_wait_for_accepted(struct engine *e, struct op *op)
-{
-	uint64_t again_ns = round_again_ns(e), most_ns = e->attempt_ns / 4;
-	uint64_t due_ns = op->t0_ns + (again_ns < most_ns ? again_ns : most_ns);
-	bool learned = false;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		learned |= op->verdicts[i] != 0 && (op->flags[i] & MSG_HEARSAY);
-	if (!learned || !round_is_awaited(e, op))
-		return;
-	if (due_ns > op->timer_ns && due_ns < op->deadline_ns)
-		op_timer(e, op, due_ns);
-}
-
-void round_wait_longer(struct engine *e, struct op *op, unsigned failed, uint64_t window_ns)
-{
-	enum { DOUBLINGS = 5 };
-	if (failed == 0 || !round_is_awaited(e, op))
-		return;
-	unsigned halvings = failed < DOUBLINGS ? DOUBLINGS - failed : 0;
-	uint64_t due_ns = op->t0_ns + (window_ns / 2 >> halvings);
-	if (due_ns > op->timer_ns)
-		op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
+		if (op->verdicts[i] != 0 && (op->flags[i] & MSG_HEARSAY))
+			return LEARNED_PATIENCE;
+	return 0;
 }
 
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
