@@ -258,7 +258,11 @@ enum mutant {
 	MUTANT_HEAL_CHOOSY,      /* only leases above T_wait + 2 T_att are repaired */
 	MUTANT_VALUE_STAYS,      /* a write that was missed stays missed */
 	MUTANT_VALUE_HASTY,      /* a master fetches a write of a minority */
+	MUTANT_VALUE_ONCE,       /* a write during the question is not asked for */
+	MUTANT_VALUE_OUTRUN,     /* a refused write without a lease is not verified */
 	MUTANT_HEAL_NEAREST,     /* a repair keeps to the lock of the first answer */
+	MUTANT_HEAL_LATEST,      /* ... or gives up if too few have the latest one */
+	MUTANT_HEAL_DEMOTED,     /* a master that becomes a replica keeps its repairs */
 	MUTANT_VERIFY_FORGETS,   /* only an answer with another lock begins a repair */
 	MUTANT_STICKY_STAYS,     /* a master with a lone promise refuses renewals for ever */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */

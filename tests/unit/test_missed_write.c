@@ -184,6 +184,21 @@ static void lone_promise_is_overtaken_while_writes_never_pause(void **state)
 	renew_beside_a_lone_promise(0);
 }
 
+/* Danger: the others answer at different moments, so no question finds one write on a majority. */
+static void lone_promise_is_overtaken_by_writes_without_a_lease(void **state)
+{
+	char values[2][16] = {"v"};
+	struct fixture *f = promised_by_3_alone();
+	f->way_ms[3][2] = 5 * WAY_MS;
+	unsigned n = 0;
+	while (n++ < VERIFIED_MS / WAY_MS) {
+		(void)snprintf(values[n % 2], sizeof *values, "%u", n);
+		write_ok(f, "k", values[(n - 1) % 2], values[n % 2]);
+	}
+	fixture_assert_copy(f, 3, "k", values[(n - 1) % 2]);
+	fixture_free(f);
+}
+
 /* Danger: the holder has gone on with the old value, and a comparison takes its lock away. */
 static void write_of_a_minority_is_not_fetched(void **state)
 {
@@ -275,6 +290,7 @@ int main(void)
 		cmocka_unit_test(comparison_fetches_more_values_than_fit_at_once),
 		cmocka_unit_test(lone_promise_is_overtaken),
 		cmocka_unit_test(lone_promise_is_overtaken_while_writes_never_pause),
+		cmocka_unit_test(lone_promise_is_overtaken_by_writes_without_a_lease),
 		cmocka_unit_test(write_of_a_minority_is_not_fetched),
 		cmocka_unit_test(learned_copy_makes_no_majority),
 		cmocka_unit_test(two_lone_writes_make_no_majority),

@@ -395,8 +395,8 @@ static bool on_accept(
 		reply->b = pb;
 		reply->n = pb.n;
 		repair_value(e, hash, m->key, m->uid, m->b, m->value);
-		if (promised && m->lease_ms != 0)
-			lease_verify(e, ref); /* the others may renew it without this master */
+		if (promised)
+			lease_verify(e, ref); /* the others may go on without this master */
 		return true;
 	}
 	bool witness = is_witness(e, l, m);
