@@ -50,6 +50,7 @@ enum mutant {
 	MUTANT_BATCH_UNSEEN,     /* watchers look only after all messages that came together */
 	MUTANT_WRITE_BACK_LATE,  /* a stranger waits with a prepared ballot */
 	MUTANT_WRITE_BACK_HASTY, /* a learned copy is no reason to wait for far masters */
+	MUTANT_WRITE_BACK_EXACT, /* ... if it is a stranger that wants to shorten */
 	MUTANT_ALL_RACE, /* all clients of a thread go on after a split, and all readers write back
 			  */
 	MUTANT_READ_REWRITES,         /* a reader writes back what a majority has accepted */
@@ -213,6 +214,7 @@ enum mutant {
 	MUTANT_VERIFY_SHORT,      /* a verification takes over no later end */
 	MUTANT_VERIFY_DROPPED,    /* ... or ends with a late CONFIRM or write */
 	MUTANT_VERIFY_SHORTENED,  /* a verification outlasts a SHORTEN */
+	MUTANT_VERIFY_LATE,       /* ... for a write that the SHORTEN has overtaken */
 	MUTANT_VERIFY_LOCKS_ONLY, /* a promise forgets a reason to verify */
 	MUTANT_VERIFY_PUT_OFF,    /* each write puts a verification off */
 	MUTANT_VERIFY_RENEWED,    /* so does a renewal with SHORTEN */

@@ -23,8 +23,39 @@ static void refused_stranger_lengthens_no_lease(void **state)
 	fixture_free(f);
 }
 
+static uint64_t shorten(struct fixture *f, unsigned id, const char *value, uint32_t ttl_ms)
+{
+	const struct op_request r = {.kind = OP_UPDATE,
+		.key = bytes_str("k"),
+		.value = bytes_str(value),
+		.new_value = bytes_str(value),
+		.has_ttl = true,
+		.exact = true,
+		.ttl_ms = ttl_ms};
+	return fixture_op(f, id, r);
+}
+
+/* Master 3 misses the SHORTEN. Danger: master 2 takes its old end over, and the key stays shut. */
+static void overtaken_write_undoes_no_shorten(void **state)
+{
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 3, "k", "v", TTL_MS);
+	fixture_run_ms(f, 3000);
+	f->way_ms[1][2] = 4;
+	f->way_ms[3][2] = 60;
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "v", "w")), OUT_OK);
+	assert_int_equal(fixture_await(f, shorten(f, 2, "w", 3000)), OUT_OK);
+	fixture_run_ms(f, 1000);
+	f->way_ms[3][2] = 1;
+	assert_int_equal(fixture_await(f, fixture_update(f, 2, "k", "w", "x")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 2, "k", "x", 3000)), OUT_OK);
+	fixture_run_ms(f, 3100);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "next", TTL_MS)), OUT_OK);
+	fixture_free(f);
+}
+
 /* Master 2 is near to both others, which are far from each other. The holder writes, and dies. */
-static void polling_lengthens_no_written_lease(bool reads, unsigned near_ms, unsigned far_ms)
+static void polling_lengthens_no_written_lease(enum op_kind kind, unsigned near_ms, unsigned far_ms)
 {
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
 	fixture_move_apart(f, near_ms);
@@ -36,8 +67,12 @@ static void polling_lengthens_no_written_lease(bool reads, unsigned near_ms, uns
 	for (unsigned i = 0; i < 48; i++) {
 		unsigned id = i % 2 == 0 ? 3 : 1;
 		fixture_run_ms(f, 100);
-		(void)(reads ? fixture_read(f, id, "k", true)
-			     : fixture_release(f, id, "k", "stranger"));
+		if (kind == OP_READ_QUORUM)
+			(void)fixture_read(f, id, "k", true);
+		else if (kind == OP_RELEASE)
+			(void)fixture_release(f, id, "k", "stranger");
+		else
+			(void)shorten(f, id, "stranger", 100);
 	}
 	fixture_run_ms(f, 190);
 	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", TTL_MS)), OUT_OK);
@@ -46,17 +81,22 @@ static void polling_lengthens_no_written_lease(bool reads, unsigned near_ms, uns
 
 static void readers_write_no_accepted_value_back(void **state)
 {
-	polling_lengthens_no_written_lease(true, 2, 15);
+	polling_lengthens_no_written_lease(OP_READ_QUORUM, 2, 15);
 }
 
 static void far_readers_write_no_accepted_value_back(void **state)
 {
-	polling_lengthens_no_written_lease(true, 30, 85);
+	polling_lengthens_no_written_lease(OP_READ_QUORUM, 30, 85);
 }
 
 static void strangers_write_no_accepted_value_back(void **state)
 {
-	polling_lengthens_no_written_lease(false, 2, 15);
+	polling_lengthens_no_written_lease(OP_RELEASE, 2, 15);
+}
+
+static void strangers_that_shorten_write_no_accepted_value_back(void **state)
+{
+	polling_lengthens_no_written_lease(OP_UPDATE, 2, 30);
 }
 
 /* Danger: each write-back waits until the next one overtakes it, and the holder waits for all. */
@@ -184,9 +224,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(refused_stranger_lengthens_no_lease),
+		cmocka_unit_test(overtaken_write_undoes_no_shorten),
 		cmocka_unit_test(readers_write_no_accepted_value_back),
 		cmocka_unit_test(far_readers_write_no_accepted_value_back),
 		cmocka_unit_test(strangers_write_no_accepted_value_back),
+		cmocka_unit_test(strangers_that_shorten_write_no_accepted_value_back),
 		cmocka_unit_test(strangers_finish_a_write_beside_a_far_master),
 		cmocka_unit_test(one_pause_counts_as_one_slow_round),
 		cmocka_unit_test(busy_key_shuts_no_other_key_of_its_bucket),

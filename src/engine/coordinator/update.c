@@ -465,7 +465,7 @@ static unsigned patience_for_promises(const struct engine *e, const struct op *o
 		stranger &= is_foreign(e, op, a->uid.n, answer_value(e, a));
 		changed |= !is_original(a->op_id);
 	}
-	if (shorten_cuts_a_promise(e, op))
+	if (!stranger && shorten_cuts_a_promise(e, op))
 		return 1;
 	bool has_time = op->goal == GOAL_READ || (stranger && changed);
 	return has_time ? round_patience_for_accepted(e, op) : 0;

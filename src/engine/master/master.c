@@ -395,8 +395,10 @@ static bool on_accept(
 		reply->b = pb;
 		reply->n = pb.n;
 		repair_value(e, hash, m->key, m->uid, m->b, m->value);
-		if (promised)
-			lease_verify(e, ref); /* the others may go on without this master */
+		/* The others may go on without this master. A write that is only late is no reason:
+		 * the answers could undo a SHORTEN that has overtaken it. */
+		if (promised && (m->lease_ms != 0 || version_cmp(m->b, vb) > 0))
+			lease_verify(e, ref);
 		return true;
 	}
 	bool witness = is_witness(e, l, m);
