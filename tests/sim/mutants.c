@@ -42,6 +42,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ALL_RACE] = "all-race",
 	[MUTANT_READ_REWRITES] = "read-rewrites",
 	[MUTANT_READER_STUCK] = "reader-stuck",
+	[MUTANT_READER_HASTY] = "reader-hasty",
 	[MUTANT_NEWCOMER_PATIENT] = "newcomer-patient",
 	[MUTANT_TURN_UNUSED] = "turn-unused",
 	[MUTANT_TICKET_UNSEEN] = "ticket-unseen",

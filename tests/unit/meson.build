@@ -91,6 +91,7 @@ unit_tests = [
     ['master_away', files('test_master_away.c'), [fixture, engine_dep]],
     ['release_of_half', files('test_release_of_half.c'), [fixture, engine_dep]],
     ['release_retried', files('test_release_retried.c'), [fixture, engine_dep]],
+    ['reader_beside_writer', files('test_reader_beside_writer.c'), [fixture, engine_dep]],
     ['strangers_at_a_lock', files('test_strangers_at_a_lock.c'), [fixture, engine_dep]],
     ['write_back_rivals', files('test_write_back_rivals.c'), [fixture, engine_dep]],
     ['release_unanswered', files('test_release_unanswered.c'), [fixture, engine_dep]],

@@ -158,11 +158,19 @@ static void finish_update(struct engine *e, struct op *op)
 	op_prepare(e, op, GOAL_READ);
 }
 
+/* A write that looks half done is mostly still on its way, and a write-back would overtake it. */
+static bool leaves_it_to_the_writer(const struct engine *e, const struct op *op)
+{
+	uint64_t age_ns = e->now.fast_ns - op->asked_fast_ns;
+	return age_ns < PROMISE_CAP_MS * NS_PER_MS && age_ns < e->attempt_ns / 16;
+}
+
 /* No more answers are waited for. */
 static void undecided(struct engine *e, struct op *op)
 {
 	struct ballot uid = {0};
-	if (round_best_uid(e, op, VERDICT_LIVE, &uid) >= e->masters.majority)
+	if (round_best_uid(e, op, VERDICT_LIVE, &uid) >= e->masters.majority &&
+		!leaves_it_to_the_writer(e, op))
 		finish_update(e, op);
 	else if (informative(e, op) >= e->masters.majority)
 		read_again(e, op);
