@@ -68,11 +68,27 @@ static void far_copy_keeps_up(void **state)
 	fixture_free(f);
 }
 
+/* The other danger: the reader seals while it waits, and the lock stays on a bare majority. */
+static void reader_keeps_no_vote_from_a_young_lock(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, 1);
+	f->way_ms[1][3] = 40;
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "old", LEASE_MS)), OUT_OK);
+	fixture_delay(f, 1, 2, MSG_ACCEPT);
+	(void)fixture_update(f, 1, "k", "old", "new");
+	assert_int_equal(fixture_await(f, fixture_read(f, 2, "k", true)), OUT_OK);
+	fixture_run_ms(f, 40);
+	fixture_assert_copy(f, 3, "k", "new");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(holder_gets_its_writes_through),
 		cmocka_unit_test(far_copy_keeps_up),
+		cmocka_unit_test(reader_keeps_no_vote_from_a_young_lock),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -145,32 +145,32 @@ static void read_again(struct engine *e, struct op *op)
 	op_retry_later(e, op);
 }
 
-/* Readers of one thread would overtake one another's ballots, so only one of them writes, until
- * its round is overdue. */
+/* A write that looks half done is mostly still on its way, and a write-back would overtake it. So
+ * would the readers of one thread: only one of them writes, until its round is overdue. */
+static bool another_may_finish(const struct engine *e, const struct op *op)
+{
+	uint64_t age_ns = e->now.fast_ns - op->asked_fast_ns;
+	if (age_ns < PROMISE_CAP_MS * NS_PER_MS && age_ns < e->attempt_ns / 16)
+		return true;
+	const struct op *racer = op_other_racer(e, op);
+	return racer != NULL && e->now.fast_ns - racer->t0_ns < round_again_ns(e);
+}
+
 static void finish_update(struct engine *e, struct op *op)
 {
-	const struct op *racer = op_other_racer(e, op);
-	if (racer != NULL && e->now.fast_ns - racer->t0_ns < round_again_ns(e)) {
-		read_again(e, op);
+	if (another_may_finish(e, op)) {
+		op_retry_later(e, op); /* a seal would keep late votes from this lock */
 		return;
 	}
 	op_race(e, op);
 	op_prepare(e, op, GOAL_READ);
 }
 
-/* A write that looks half done is mostly still on its way, and a write-back would overtake it. */
-static bool leaves_it_to_the_writer(const struct engine *e, const struct op *op)
-{
-	uint64_t age_ns = e->now.fast_ns - op->asked_fast_ns;
-	return age_ns < PROMISE_CAP_MS * NS_PER_MS && age_ns < e->attempt_ns / 16;
-}
-
 /* No more answers are waited for. */
 static void undecided(struct engine *e, struct op *op)
 {
 	struct ballot uid = {0};
-	if (round_best_uid(e, op, VERDICT_LIVE, &uid) >= e->masters.majority &&
-		!leaves_it_to_the_writer(e, op))
+	if (round_best_uid(e, op, VERDICT_LIVE, &uid) >= e->masters.majority)
 		finish_update(e, op);
 	else if (informative(e, op) >= e->masters.majority)
 		read_again(e, op);
