@@ -57,6 +57,7 @@ enum mutant {
 	MUTANT_READER_STUCK,          /* readers wait for a write-back that was lost */
 	MUTANT_READER_HASTY,          /* a reader finishes a write that is on its way */
 	MUTANT_READER_SEALS,          /* ... or seals the lock while it waits */
+	MUTANT_READER_DEAF,           /* ... or hears only the near masters meanwhile */
 	MUTANT_NEWCOMER_PATIENT,      /* a newcomer yields as long without a ticket */
 	MUTANT_TURN_UNUSED,           /* the TURN of a waiter that has left wakes nobody */
 	MUTANT_TICKET_UNSEEN,         /* a ticket that ends before its look gets no TURN */

@@ -44,6 +44,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_READER_STUCK] = "reader-stuck",
 	[MUTANT_READER_HASTY] = "reader-hasty",
 	[MUTANT_READER_SEALS] = "reader-seals",
+	[MUTANT_READER_DEAF] = "reader-deaf",
 	[MUTANT_NEWCOMER_PATIENT] = "newcomer-patient",
 	[MUTANT_TURN_UNUSED] = "turn-unused",
 	[MUTANT_TICKET_UNSEEN] = "ticket-unseen",

@@ -83,12 +83,29 @@ static void reader_keeps_no_vote_from_a_young_lock(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 would decide. Danger: the reader drops its answers, and then outbids the holder. */
+static void waiting_reader_hears_a_far_master(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", LEASE_MS);
+	fixture_move_apart(f, 1);
+	f->way_ms[3][2] = 15;
+	fixture_delay(f, 1, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "old", "new")), OUT_OK);
+	uint64_t tag = fixture_read(f, 2, "k", true);
+	fixture_run_ms(f, 45);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_assert_copy(f, 2, "k", "old");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(holder_gets_its_writes_through),
 		cmocka_unit_test(far_copy_keeps_up),
 		cmocka_unit_test(reader_keeps_no_vote_from_a_young_lock),
+		cmocka_unit_test(waiting_reader_hears_a_far_master),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

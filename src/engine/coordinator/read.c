@@ -180,6 +180,14 @@ static void undecided(struct engine *e, struct op *op)
 		op_finish(e, op, OUT_NOQUORUM);
 }
 
+/* Beside a busy writer the near masters may be one write apart in every round. */
+static unsigned patience(const struct engine *e, const struct op *op)
+{
+	unsigned repeated = op->attempts != 0 ? op->attempts : op->backoff_ns != 0;
+	unsigned learned = round_patience_for_accepted(e, op);
+	return repeated > learned ? repeated : learned;
+}
+
 void read_answered(struct engine *e, struct op *op)
 {
 	const struct answer *a = held_by_majority(e, op);
@@ -194,8 +202,7 @@ void read_answered(struct engine *e, struct op *op)
 	} else if (round_outstanding(op) == 0) {
 		undecided(e, op);
 	} else if (told >= e->masters.majority) {
-		unsigned least = round_patience_for_accepted(e, op);
-		round_wait(e, op, op->attempts > least ? op->attempts : least, e->attempt_ns);
+		round_wait(e, op, patience(e, op), e->attempt_ns);
 	}
 }
 
