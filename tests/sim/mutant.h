@@ -157,11 +157,14 @@ enum mutant {
 	MUTANT_ORIGINAL_AGAIN,     /* ... if the last write has only renewed it */
 	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
+	MUTANT_EXTEND_ESTIMATES,   /* ... or after two round trips to a far master that has died */
+	MUTANT_EXTEND_SITS,        /* ... or, if it has changed the value, after a whole attempt */
 	MUTANT_ROUND_HASTY,        /* no repeated lock or read waits for a far master */
 	MUTANT_ROUND_SITS,         /* ... or the first one waits as long as the last */
 	MUTANT_ROUND_NEAR,         /* ... or no wait grows with the round trip */
 	MUTANT_ROUND_KEEPS_VOTES,  /* ... or a rival waits with its votes */
-	MUTANT_EXTEND_SITS,        /* ... or, if it has changed the value, after a whole attempt */
+	MUTANT_ROUND_COUNTS_RACES, /* ... or each lost race doubles the wait */
+	MUTANT_ROUND_OVERRUNS,     /* a wait beside a learned copy lasts until the deadline */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */
 	MUTANT_READ_MINORITY,      /* one copy is the value */

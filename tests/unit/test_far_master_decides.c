@@ -1,5 +1,5 @@
 /* The near masters do not agree, and a far one would decide. Danger: each round ends before its
- * answer, so the operation fails although all masters work. */
+ * answer, so the operation fails although all masters work. Or a round waits for it too long. */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
@@ -107,6 +107,70 @@ static void quorum_read_does_not_sit_out_a_dead_master(void **state)
 	fixture_free(f);
 }
 
+/* A client at node 2 loses attempt after attempt to the promises for nodes 4 and 5. Then node 5
+ * wins, and the TRYLOCK is lost that would show it. */
+static void lost_races_lengthen_no_wait(void **state)
+{
+	struct fixture *f = near_masters(5, 3);
+	fixture_cut(f, 4, 2, true);
+	fixture_cut(f, 4, 3, true);
+	fixture_cut(f, 5, 1, true);
+	fixture_delay_reply(f, 3, 5, MSG_TRYLOCK);
+	(void)fixture_lock(f, 4, "k", "rival", LEASE_MS);
+	uint64_t winner = fixture_lock(f, 5, "k", "v", LEASE_MS);
+	fixture_run_ms(f, 5);
+	uint64_t tag = fixture_lock(f, 2, "k", "stranger", LEASE_MS);
+	fixture_run_ms(f, 300);
+	fixture_let_go(f);
+	fixture_lose(f, 2, 3, MSG_TRYLOCK);
+	(void)granted_token(f, winner);
+	fixture_run_ms(f, 80);
+	assert_null(fixture_result(f, tag));
+	fixture_let_go(f);
+	assert_int_equal(fixture_outcome(f, tag), OUT_HELD);
+	fixture_free(f);
+}
+
+/* Master 3 writes "v", and is too far from master 1 to count its promise. */
+static struct fixture *learned_copy_at_first_master(unsigned way_ms)
+{
+	struct fixture *f = near_masters(3, 3);
+	f->way_ms[1][3] = f->way_ms[3][1] = way_ms;
+	(void)granted_token(f, fixture_lock(f, 1, "k", "first", LEASE_MS));
+	fixture_run_ms(f, 100);
+	(void)granted_token(f, fixture_update(f, 3, "k", "first", "v"));
+	fixture_run_ms(f, 100);
+	return f;
+}
+
+/* Reads that have waited for master 3 lengthen the round trip that node 1 expects. */
+static void short_lease_outlives_the_far_master(void **state)
+{
+	enum { SHORT_MS = 120 };
+	struct fixture *f = learned_copy_at_first_master(18);
+	for (unsigned i = 0; i < 20; i++)
+		(void)granted_token(f, fixture_read(f, 1, "k", true));
+	fixture_pause(f, 3, true);
+	uint64_t tag = fixture_extend(f, 1, "k", "v", SHORT_MS);
+	fixture_run_ms(f, SHORT_MS * 2 / 3);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_free(f);
+}
+
+/* Node 1 stands still until 80 ms before the deadline of its read. */
+static void wait_leaves_time_for_the_write_back(void **state)
+{
+	struct fixture *f = learned_copy_at_first_master(60);
+	uint64_t tag = fixture_read(f, 1, "k", true);
+	fixture_run_ms(f, 3);
+	fixture_pause(f, 1, true);
+	fixture_lose_reply(f, 3, 1, MSG_READ);
+	fixture_run_ms(f, f->node[1].cfg.op_timeout_ms - 83);
+	fixture_pause(f, 1, false);
+	(void)granted_token(f, tag);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -115,6 +179,9 @@ int main(void)
 		cmocka_unit_test(client_adopts_the_attempt_of_its_dead_node),
 		cmocka_unit_test(idempotent_rivals_do_not_wait_with_votes),
 		cmocka_unit_test(quorum_read_does_not_sit_out_a_dead_master),
+		cmocka_unit_test(lost_races_lengthen_no_wait),
+		cmocka_unit_test(short_lease_outlives_the_far_master),
+		cmocka_unit_test(wait_leaves_time_for_the_write_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

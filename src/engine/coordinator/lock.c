@@ -447,7 +447,7 @@ static void go_behind(struct engine *e, struct op *op)
 	}
 	queue_leave(e, op);
 	op->place = ballot_next(e);
-	op->owner = op->attempts = 0;
+	op->owner = op->attempts = op->patience = 0;
 	CHECK(queue_join(e, op, false));
 	wait_in_queue(e, op);
 }
@@ -535,12 +535,17 @@ static bool may_prove_held(const struct engine *e, const struct op *op)
 	return !f.held_by_one && !f.promised_to_one && (adopts || f.held_confirmed > 0);
 }
 
+static bool is_patient(const struct engine *e, const struct op *op)
+{
+	return op->attempts > 1 && may_prove_held(e, op);
+}
+
 /* A blocking set has refused, and other masters have yet to answer. */
 static void blocked(struct engine *e, struct op *op)
 {
-	bool patient = op->attempts > 1 && may_prove_held(e, op);
+	bool patient = is_patient(e, op);
 	if (patient || refusals_differ(e, op))
-		round_wait(e, op, patient ? op->attempts - 1U : 0, lease_window_ns(e, op));
+		round_wait(e, op, patient ? op->patience + 1U : 0, lease_window_ns(e, op));
 	else
 		failed(e, op);
 }
@@ -582,6 +587,7 @@ static void attempt_timer(struct engine *e, struct op *op)
 	due_ns = due_ns < op->deadline_ns ? due_ns : op->deadline_ns;
 	unsigned refused = count_refusals(e, op, round_count(e, op, VERDICT_ACK));
 	if (due_ns <= e->now.fast_ns || refused >= e->masters.blocking) {
+		op->patience += op->patience < UINT8_MAX && is_patient(e, op);
 		failed(e, op);
 		return;
 	}

@@ -41,7 +41,9 @@ void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t win
 	/* Short of T_prom together with what follows, or rivals take turns in vain. */
 	const uint64_t moment_ns = PROMISE_CAP_MS * NS_PER_MS / 2;
 	patience = round_is_awaited(e, op) ? (unsigned)at_most(patience, PATIENCE_MAX) : 0;
-	uint64_t wait_ns = 2 * e->rtt_ns;
+	/* The estimate is too long after a pause, and after rounds that waited for a far master. */
+	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
+	uint64_t wait_ns = at_most(2 * e->rtt_ns, at_least(2 * took_ns, moment_ns));
 	if (patience != 0)
 		wait_ns = at_least(wait_ns, at_least(e->rtt_ns, moment_ns) << (patience - 1));
 
@@ -54,6 +56,8 @@ void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t win
 
 unsigned round_patience_for_accepted(const struct engine *e, const struct op *op)
 {
+	if (e->now.fast_ns + e->attempt_ns / 2 >= op->deadline_ns)
+		return 0; /* the write-back needs the time that is left */
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] != 0 && (op->flags[i] & MSG_HEARSAY))
 			return LEARNED_PATIENCE;

@@ -178,7 +178,7 @@ void lock_park(struct engine *e, struct op *op, uint64_t look_again_ns)
 	op->state = OPS_LOCK_PARKED;
 	op->has_waited = true;
 	op->handed = false;
-	op->attempts = 0;
+	op->attempts = op->patience = 0;
 	if (look_again_ns > POLL_MS * NS_PER_MS)
 		look_again_ns = POLL_MS * NS_PER_MS;
 	look_again_ns += prng_below(&e->prng, look_again_ns / 4 + NS_PER_MS);

@@ -144,6 +144,7 @@ struct op {
 			     timer is for a reminder */
 	uint8_t moves;    /* LOCK WAIT: to another queue owner, since its last attempt */
 	bool yields;      /* LOCK WAIT: it has taken a ticket before its first attempt */
+	uint8_t patience; /* LOCK: attempts since parking that waited in vain for a far master */
 	bool races;       /* op_race() */
 	bool trial;       /* the PREPARE of this round asks for no promise */
 	bool looking;     /* the timer is for that, and not for an attempt; ... */
