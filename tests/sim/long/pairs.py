@@ -29,18 +29,23 @@ def script_digests(text: str) -> dict[str, str]:
             for name, body in zip(pieces[::2], pieces[1::2])}
 
 
+def shares(points: dict[str, int]) -> list[tuple[str, str]]:
+    """Scenario and part. Each scenario once before any twice, so that a short sitting reaches the long ones."""
+    counts = {name: 1 + n * n // PART_POINTS_SQUARED for name, n in points.items()}
+    order = sorted((k, points[name], name) for name, count in counts.items() for k in range(1, count + 1))
+    return [(name, f"{k}/{counts[name]}") for k, _, name in order]
+
+
 def all_parts(record: sittings.Record) -> list[sittings.Part]:
-    """Three masters before five, short scenarios before long ones."""
+    """Three masters before five."""
     parts = []
     digests = script_digests(SCRIPTS.read_text(encoding="utf-8"))
     for masters in ("3", "5"):
         listed = sittings.must(PLACE, "--depth", "0", "--masters", masters)
-        for points, name in sorted((int(line.split()[1]), line.split()[0]) for line in listed.splitlines()):
-            n = 1 + points * points // PART_POINTS_SQUARED
-            for part in (f"{k}/{n}" for k in range(1, n + 1)):
-                command = (PLACE, "--scenario", name, "--masters", masters, "--depth", "2", "--part", part)
-                parts.append(sittings.Part(record, f"{name} {digests[name]} {masters} {part}", command,
-                                           r"(\d+) runs .* s  0 violations$"))
+        for name, part in shares({line.split()[0]: int(line.split()[1]) for line in listed.splitlines()}):
+            command = (PLACE, "--scenario", name, "--masters", masters, "--depth", "2", "--part", part)
+            parts.append(sittings.Part(record, f"{name} {digests[name]} {masters} {part}", command,
+                                       r"(\d+) runs .* s  0 violations$"))
     return parts
 
 

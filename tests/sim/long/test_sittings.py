@@ -63,6 +63,11 @@ class Sittings(unittest.TestCase):
         self.assertEqual(len(set(digests)), 3)
         self.assertEqual(digests[2], digests[3])
 
+    def test_each_scenario_has_a_turn_before_any_has_two(self) -> None:
+        self.assertEqual(pairs.shares({"long": 300, "middle": 200, "short": 10}),
+                         [("short", "1/1"), ("middle", "1/2"), ("long", "1/3"),
+                          ("middle", "2/2"), ("long", "2/3"), ("long", "3/3")])
+
     def test_a_change_of_one_script_leaves_the_parts_of_the_others(self) -> None:
         text = pairs.SCRIPTS.read_text(encoding="utf-8")
         before = pairs.script_digests(text)
