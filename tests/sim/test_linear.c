@@ -69,6 +69,15 @@ static void many_reads_at_once(bool bad)
 	op(OP_READ_QUORUM, bad ? 2 : 1, OUT_OK, 10);
 }
 
+/* Danger: the search lets the lease run out before the read, and tries all subsets of waiters. */
+static void many_waiters_behind_a_holder(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 1);
+	for (uint32_t i = 2; i <= 30; i++)
+		op(OP_LOCK, i, OUT_OK, i)->end = 2 * SEC;
+	op(OP_READ_QUORUM, bad ? 2 : 1, OUT_OK, bad ? 2 : 1);
+}
+
 static void wrong_token(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 10);
@@ -194,6 +203,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TWINS(two_holders_after_unknown_releases),
 		TWINS(many_reads_at_once),
+		TWINS(many_waiters_behind_a_holder),
 		TWINS(wrong_token),
 		TWINS(unknown_with_wrong_token),
 		TWINS(holder_denied),
