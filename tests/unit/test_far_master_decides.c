@@ -37,17 +37,23 @@ static void quorum_read_hears_it(void **state)
 }
 
 /* Master 1 has promised the key to node 4, which has died. */
+static struct fixture *held_beside_a_rivals_promise(void)
+{
+	struct fixture *f = near_masters(4, 3);
+	fixture_lock_missed_by(f, 2, 1, "k", "v", LEASE_MS);
+	fixture_cut(f, 4, 2, true);
+	fixture_cut(f, 4, 3, true);
+	(void)fixture_lock(f, 4, "k", "rival", LEASE_MS);
+	fixture_run_ms(f, 5);
+	fixture_crash(f, 4);
+	assert_int_equal(fixture_stats(f, 1).promises, 1);
+	return f;
+}
+
 static void lock_hears_it_beside_a_rivals_promise(void **state)
 {
 	for (unsigned i = 0; i < WAYS; i++) {
-		struct fixture *f = near_masters(4, 3);
-		fixture_lock_missed_by(f, 2, 1, "k", "v", LEASE_MS);
-		fixture_cut(f, 4, 2, true);
-		fixture_cut(f, 4, 3, true);
-		(void)fixture_lock(f, 4, "k", "rival", LEASE_MS);
-		fixture_run_ms(f, 5);
-		fixture_crash(f, 4);
-		assert_int_equal(fixture_stats(f, 1).promises, 1);
+		struct fixture *f = held_beside_a_rivals_promise();
 		f->way_ms[2][3] = f->way_ms[3][2] = far_ms[i];
 		uint64_t tag = fixture_lock(f, 2, "k", "stranger", LEASE_MS);
 		assert_int_equal(fixture_await(f, tag), OUT_HELD);
@@ -131,6 +137,34 @@ static void lost_races_lengthen_no_wait(void **state)
 	fixture_free(f);
 }
 
+static bool count_attempts(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	unsigned *attempts = f->lose_arg;
+	*attempts += from == 2 && to == 1 && m->type == MSG_TRYLOCK;
+	return false;
+}
+
+/* The waiter has heard HELD only after long waits for master 3. When it tries again, some ten
+ * seconds later, the answers of that master are lost. */
+static void parked_waiter_begins_with_a_short_wait(void **state)
+{
+	struct fixture *f = held_beside_a_rivals_promise();
+	fixture_sever(f, 1, 3);
+	f->way_ms[2][3] = f->way_ms[3][2] = 150;
+	(void)fixture_lock_wait(f, 2, "k", "waiter", LEASE_MS, LEASE_MS);
+	fixture_run_ms(f, 3000);
+	f->way_ms[2][3] = f->way_ms[3][2] = 1;
+	fixture_lose_reply(f, 3, 2, MSG_TRYLOCK);
+	unsigned attempts = 0;
+	f->lose = count_attempts;
+	f->lose_arg = &attempts;
+	for (unsigned ms = 0; attempts == 0 && ms < LEASE_MS / 2; ms++)
+		fixture_run_ms(f, 1);
+	fixture_run_ms(f, 300);
+	assert_in_range(attempts, 3, 5);
+	fixture_free(f);
+}
+
 /* Master 3 writes "v", and is too far from master 1 to count its promise. */
 static struct fixture *learned_copy_at_first_master(unsigned way_ms)
 {
@@ -180,6 +214,7 @@ int main(void)
 		cmocka_unit_test(idempotent_rivals_do_not_wait_with_votes),
 		cmocka_unit_test(quorum_read_does_not_sit_out_a_dead_master),
 		cmocka_unit_test(lost_races_lengthen_no_wait),
+		cmocka_unit_test(parked_waiter_begins_with_a_short_wait),
 		cmocka_unit_test(short_lease_outlives_the_far_master),
 		cmocka_unit_test(wait_leaves_time_for_the_write_back),
 	};
