@@ -92,6 +92,53 @@ static void note_answer(struct world *w, struct master_words *said, const struct
 	}
 }
 
+/* The copy of @uid at a master that votes, or NULL. */
+static const struct lease *copy_at(
+	const struct world *w, unsigned id, unsigned k, struct ballot uid)
+{
+	if (!w->node[id].up || !is_master(w, id) || !node_votes(w, id, w->key[k].hash))
+		return NULL;
+	const struct lease *l = lease_of(w, id, k);
+	return l != NULL && lease_is_live(l) && ballot_eq(lease_uid(l), uid) ? l : NULL;
+}
+
+/* An eighth is allowed for the rates of the clocks. */
+static bool ends_before(
+	const struct world *w, unsigned id, const struct lease *l, const struct client *c)
+{
+	uint64_t believed_ns = c->belief.until_own - clock_read(&c->clock, w->now);
+	return l->end_ns < clock_read(&w->node[id].slow, w->now) + believed_ns / 8 * 7;
+}
+
+/* Lemma 1: once a majority has accepted the value of @written, a RELEASE by an earlier value may
+ * take each copy that has an earlier ballot. The other copies must outlast the belief by
+ * themselves. */
+static void check_writers(struct world *w, unsigned id, unsigned k, const struct lease *written)
+{
+	unsigned client = holder_of(w, k, lease_uid(written)), writers = 0, unsure = 0;
+	if (client == CLIENTS_MAX)
+		return;
+	struct version vb = lease_vb(w->node[id].engine, written), ballot = {vb.n, vb.cid, 0};
+	for (unsigned other = 1; other <= w->nodes; other++) {
+		const struct node *n = &w->node[other];
+		const struct lease *l = copy_at(w, other, k, lease_uid(written));
+		if (l == NULL || n->config.epoch != w->node[id].config.epoch)
+			continue;
+		bool is_void = version_cmp(lease_pb(n->engine, l), ballot) < 0 &&
+			       !bytes_eq(lease_value(l), lease_value(written));
+		writers +=
+			version_cmp(lease_vb(n->engine, l), vb) == 0 && !(l->flags & LEASE_LEARNED);
+		unsure += is_void || ends_before(w, other, l, &w->client[client]);
+	}
+	unsigned majority = shape_majority(&w->node[id].config);
+	if (writers >= majority && unsure >= majority)
+		violation(w, RUN_UNSAFE,
+			"writers: client %u believes in token %" PRIu64
+			" of key %u, and %u copies end earlier or have a value that is written "
+			"over",
+			client, written->token, k, unsure);
+}
+
 static void check_key_of(struct world *w, unsigned id, unsigned k, const struct event *ev)
 {
 	struct master_words *was = &w->node[id].words[k];
@@ -106,6 +153,8 @@ static void check_key_of(struct world *w, unsigned id, unsigned k, const struct 
 		check_dropped(w, id, k, ev, l);
 	if (holds)
 		check_value(w, id, k, l);
+	if (holds && l->side != 0 && !world_is_mixed(w))
+		check_writers(w, id, k, l);
 	if (holds && !ballot_eq(uid, was->entry) && is_message(ev, MSG_TRYLOCK))
 		check_vote(w, id, k, uid);
 	was->entry = uid;

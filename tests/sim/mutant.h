@@ -96,6 +96,8 @@ enum mutant {
 	MUTANT_HELD_UNCOMPARED,   /* LOCK IDEMPOTENT says "held" of what may be its own */
 	MUTANT_VOTE_UNWATCHED,    /* watchers do not look when a slot votes anew */
 	MUTANT_SHORTEN_TWICE,     /* a new value that is written once more shortens again */
+	MUTANT_SHORTEN_UNDERCUTS, /* a master takes a new value with SHORTEN after an EXTEND */
+	MUTANT_SHORTEN_OLDER,     /* ... or one of the first release is asked to */
 	MUTANT_SHORTEN_HASTY,     /* a SHORTEN does not wait for slower masters */
 	MUTANT_EXTEND_UNDECIDED,  /* NOTOWNER because of half a write */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */

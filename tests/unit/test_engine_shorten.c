@@ -196,6 +196,19 @@ static void test_shorten_among_older_nodes_is_not_claimed(void **state)
 	fixture_free(f);
 }
 
+static uint64_t write_for_3_s(
+	struct fixture *f, unsigned id, const char *value, const char *new_value)
+{
+	return fixture_op(f, id,
+		(struct op_request){.kind = OP_UPDATE,
+			.key = bytes_str("k"),
+			.value = bytes_str(value),
+			.new_value = bytes_str(new_value),
+			.ttl_ms = 3000,
+			.has_ttl = true,
+			.exact = true});
+}
+
 /* A hands its lock over, with a short lease. B reads that, which finishes the write, and extends.
  * Danger: A's coordinator has been overtaken, writes once more, and cuts B's lease. */
 static void test_shorten_does_not_cut_the_lease_of_the_next_owner(void **state)
@@ -204,14 +217,7 @@ static void test_shorten_does_not_cut_the_lease_of_the_next_owner(void **state)
 	fixture_lock_ok(f, 1, "k", "a", 30000);
 	fixture_delay(f, 1, 0, MSG_ACCEPT);
 	fixture_delay(f, 2, 3, MSG_READ);
-	uint64_t set = fixture_op(f, 1,
-		(struct op_request){.kind = OP_UPDATE,
-			.key = bytes_str("k"),
-			.value = bytes_str("a"),
-			.new_value = bytes_str("b"),
-			.ttl_ms = 3000,
-			.has_ttl = true,
-			.exact = true});
+	uint64_t set = write_for_3_s(f, 1, "a", "b");
 	fixture_run_ms(f, 60);
 	uint64_t read = fixture_read(f, 2, "k", true);
 	assert_int_equal(fixture_outcome(f, read), OUT_OK);
@@ -221,6 +227,62 @@ static void test_shorten_does_not_cut_the_lease_of_the_next_owner(void **state)
 	fixture_run_ms(f, 3500);
 	assert_int_equal(fixture_lock_at_last(f, 3, "k", "c", 10000), OUT_HELD);
 	assert_int_equal(fixture_outcome(f, set), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+/* Master 3 has taken W and its short lease, and master 2 gets them only after an extension by V.
+ * Danger: W is decided, a release by V takes the copy of master 1, and the extension rests on
+ * master 2 alone. */
+static void extension_outlasts_late_write(struct fixture *f)
+{
+	fixture_cut(f, 3, 1, true);
+	fixture_delay(f, 3, 2, MSG_PREPARE);
+	fixture_delay(f, 3, 2, MSG_ACCEPT);
+	uint64_t tag = write_for_3_s(f, 3, "V", "W");
+	fixture_run_ms(f, 450);
+	fixture_let_go_of(f, MSG_PREPARE);
+	assert_int_equal(fixture_await(f, tag), OUT_UNKNOWN);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "V", 20000)), OUT_OK);
+	fixture_let_go(f);
+	tag = fixture_read(f, 3, "k", true);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	assert_string_equal(fixture_result(f, tag)->value, "W");
+	fixture_cut(f, 3, 1, false);
+	assert_int_not_equal(fixture_await(f, fixture_release(f, 1, "k", "V")), OUT_OK);
+	fixture_run_ms(f, 2000);
+	assert_int_equal(rival(f, 3), OUT_HELD);
+}
+
+static void test_late_new_value_makes_no_second_holder(void **state)
+{
+	struct fixture *f = held(30000);
+	extension_outlasts_late_write(f);
+	fixture_free(f);
+}
+
+static bool second_is_older(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	if (from == 2 && m->verdict == VERDICT_PROMISE)
+		((struct msg *)m)->flags &= (uint8_t)~MSG_CAN_SHORTEN;
+	return to == 2 && without_the_bit(f, from, to, m);
+}
+
+static void test_older_master_makes_no_second_holder(void **state)
+{
+	struct fixture *f = held(30000);
+	f->lose = second_is_older;
+	extension_outlasts_late_write(f);
+	fixture_free(f);
+}
+
+static void test_majority_shortens_beside_an_older_master(void **state)
+{
+	struct fixture *f = held(30000);
+	f->lose = second_is_older;
+	assert_int_equal(fixture_outcome(f, write_for_3_s(f, 3, "V", "W")), OUT_OK);
+	fixture_assert_copy(f, 2, "k", "W");
+	fixture_run_ms(f, 3010);
+	assert_int_equal(rival(f, 3), OUT_OK);
 	fixture_free(f);
 }
 
@@ -237,6 +299,9 @@ int main(void)
 		cmocka_unit_test(test_shorten_without_a_promise_lengthens_only),
 		cmocka_unit_test(test_shorten_among_older_nodes_is_not_claimed),
 		cmocka_unit_test(test_shorten_does_not_cut_the_lease_of_the_next_owner),
+		cmocka_unit_test(test_late_new_value_makes_no_second_holder),
+		cmocka_unit_test(test_older_master_makes_no_second_holder),
+		cmocka_unit_test(test_majority_shortens_beside_an_older_master),
 	};
 	return cmocka_run_group_tests_name("engine_shorten", tests, NULL, NULL);
 }

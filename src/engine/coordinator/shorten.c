@@ -28,6 +28,17 @@ bool shorten_cuts_a_promise(const struct engine *e, const struct op *op)
 	return false;
 }
 
+uint16_t shorten_able(const struct engine *e, const struct op *op)
+{
+	bool cuts = shorten_cuts_a_promise(e, op);
+	uint16_t mask = 0;
+	for (unsigned i = 0; op->exact && i < e->cfg.n_masters; i++)
+		if (op->verdicts[i] == VERDICT_PROMISE &&
+			(!cuts || (op->flags[i] & MSG_CAN_SHORTEN)))
+			mask |= (uint16_t)(1u << i);
+	return mask;
+}
+
 unsigned shorten_count(const struct engine *e, const struct op *op)
 {
 	unsigned n = 0;

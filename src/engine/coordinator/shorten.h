@@ -3,7 +3,8 @@
  *
  * EXTEND only lengthens, so late and repeated ones do no harm. Shortening needs an order: masters
  * have one for writes. So the coordinator writes the value anew, with PREPARE and an ACCEPT that
- * carries MSG_SHORTEN. A master that acknowledged an EXTEND between the two keeps the later end. */
+ * carries MSG_SHORTEN. A master that acknowledged an EXTEND between the two keeps the later end,
+ * and refuses a new value. */
 #pragma once
 
 #include "engine/coordinator/coordinator.h"
@@ -15,6 +16,9 @@ void shorten_start(struct engine *e, struct op *op);
 /* True if a promise tells of a later end than @op asks for. A master whose promise is not counted
  * would keep that end, and as queue owner wake nobody. */
 bool shorten_cuts_a_promise(const struct engine *e, const struct op *op);
+/* The masters that may be witnesses of a SHORTEN of @op, by their promises. One of the first
+ * release would not refuse a new value whose other writers drop its last extension. */
+uint16_t shorten_able(const struct engine *e, const struct op *op);
 /* Count the masters that acknowledged the round and let go of the key in time. The key is free when
  * a majority has let go. */
 unsigned shorten_count(const struct engine *e, const struct op *op);

@@ -113,8 +113,11 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 		.remaining_ns = remaining_ns,
 		.lease_ms = kind != ACCEPT_IDENTITY && op->has_ttl ? op->ttl_ms : 0,
 	};
-	if (op->exact && !sticky && may_shorten_with(e, op, kind))
+	uint16_t able = !sticky && may_shorten_with(e, op, kind) ? shorten_able(e, op) : 0;
+	if (count_bits(witnesses & able) >= e->masters.majority) {
+		witnesses &= able;
 		m.flags |= MSG_SHORTEN;
+	}
 	round_begin(e, op, &m, witnesses);
 	send_learned(e, op, reachable & (uint16_t)~witnesses, m);
 	round_self(e, op, &m, next_look_ns(e, op));

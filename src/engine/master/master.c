@@ -296,6 +296,7 @@ static bool tell_promised(const struct engine *e, const struct lease *l, struct 
 	reply->verdict = VERDICT_PROMISE;
 	reply->op_id = lease_last_op(e, l);
 	tell_value(e, l, reply);
+	reply->flags |= MSG_CAN_SHORTEN;
 	return true;
 }
 
@@ -357,12 +358,15 @@ static bool is_witness(const struct engine *e, const struct lease *l, const stru
 	       version_cmp(side->pb, m->b) == 0;
 }
 
-/* Extended since it promised, beyond what the coordinator was told then: the promises have to be
- * asked for anew (protocol.md 3, Lemma 1). Counted from the promise: the ACCEPT may be late. */
+/* Extended since it promised, beyond what the other writers of the value keep: the promises have to
+ * be asked for anew (protocol.md 3, Lemma 1). Counted from the promise: the ACCEPT may be late. */
 static bool outlasts(const struct engine *e, const struct lease *l, const struct msg *m)
 {
 	if (m->remaining_ns == 0 || !is_witness(e, l, m))
 		return false;
+	bool undercut = (m->flags & MSG_SHORTEN) && (l->flags & LEASE_EXTENDED);
+	if (undercut && !bytes_eq(m->value, lease_value(l)))
+		return true;
 	const struct side *side = arena_at(&e->table.arena, l->side);
 	return l->end_ns > side->pb_ns + m->remaining_ns;
 }

@@ -378,6 +378,15 @@ const struct scenario scenarios[] = {
 			{6, B, READ, 2}, {11, B, WRITE, 2},
 			{14, OPERATOR, DELAY, 2, 36, .leaves = N(3)}, {14, A, EXTEND, 1, 215},
 			{70, B, VOID, 1}, {0}}},
+	{"late-shorten",
+		"a new value with a short lease reaches its second master when the holder has "
+		"given up "
+		"that write, and has extended",
+		.ms = 120, .faults_from_ms = 56, .faults_ms = 72, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 1, 390}, {4, OPERATOR, SEVER, 3, 100, .leaves = N(1)},
+			{6, OPERATOR_2, DELAY, 3, 24, .leaves = N(2)}, {7, A, SHORTEN, 3, 120},
+			{31, OPERATOR_3, DELAY, 3, 36, .leaves = N(2)}, {58, A, EXTEND, 1, 300},
+			{0}}},
 	{"void-doubt", "the same release meets a master that has restarted, and is in doubt",
 		.ms = 160, .faults_from_ms = 76, .faults_ms = 80, .exact = true,
 		.acts = ACTS{{0, A, LOCK, 1, 390}, {4, OPERATOR, DROP, 2, 150, .leaves = N(1)},
