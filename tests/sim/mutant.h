@@ -56,6 +56,8 @@ enum mutant {
 	MUTANT_READ_REWRITES,         /* a reader writes back what a majority has accepted */
 	MUTANT_READER_STUCK,          /* readers wait for a write-back that was lost */
 	MUTANT_READER_HASTY,          /* a reader finishes a write that is on its way */
+	MUTANT_READER_NEAR,           /* ... if its rounds take longer than 50 ms */
+	MUTANT_READER_OVERRUNS,       /* ... or it waits until it has no time to finish one */
 	MUTANT_READER_SEALS,          /* ... or seals the lock while it waits */
 	MUTANT_READER_DEAF,           /* ... or hears only the near masters meanwhile */
 	MUTANT_NEWCOMER_PATIENT,      /* a newcomer yields as long without a ticket */

@@ -73,7 +73,7 @@ static void lost_write_back_holds_up_no_other_reader(void **state)
 	struct fixture *f = half_written();
 	fixture_lose(f, 3, 1, MSG_PREPARE);
 	(void)fixture_read(f, 3, "k", true);
-	fixture_run_ms(f, 160);
+	fixture_run_ms(f, 600); /* the reader first waits for the writer */
 	fixture_let_go(f);
 	uint64_t tag = fixture_read(f, 3, "k", true);
 	fixture_run_ms(f, 900);

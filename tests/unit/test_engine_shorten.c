@@ -220,7 +220,7 @@ static void test_shorten_does_not_cut_the_lease_of_the_next_owner(void **state)
 	uint64_t set = write_for_3_s(f, 1, "a", "b");
 	fixture_run_ms(f, 60);
 	uint64_t read = fixture_read(f, 2, "k", true);
-	assert_int_equal(fixture_outcome(f, read), OUT_OK);
+	assert_int_equal(fixture_await(f, read), OUT_OK);
 	assert_string_equal(fixture_result(f, read)->value, "b");
 	assert_int_equal(fixture_outcome(f, fixture_extend(f, 2, "k", "b", 60000)), OUT_OK);
 	fixture_let_go(f);

@@ -99,6 +99,57 @@ static void waiting_reader_hears_a_far_master(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 is away, and the ACCEPT to master 2 is held up. */
+static struct fixture *half_written(unsigned way_ms, uint64_t *ret_write)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", LEASE_MS);
+	fixture_crash(f, 3);
+	f->way_ms[1][2] = f->way_ms[2][1] = way_ms;
+	fixture_delay(f, 1, 2, MSG_ACCEPT);
+	*ret_write = fixture_update(f, 1, "k", "old", "new");
+	return f;
+}
+
+static void far_reader_leaves_the_holder_its_ballot(void **state)
+{
+	uint64_t write;
+	struct fixture *f = half_written(75, &write);
+	uint64_t read = fixture_read(f, 2, "k", true);
+	fixture_run_ms(f, 200);
+	fixture_let_go(f);
+	fixture_run_ms(f, 160);
+	assert_true(fixture_is_ok(f, write));
+	assert_int_equal(fixture_await(f, read), OUT_OK);
+	fixture_free(f);
+}
+
+static void far_reader_finishes_a_lost_write_in_time(void **state)
+{
+	for (unsigned way_ms = 20; way_ms <= 220; way_ms += 20) {
+		uint64_t write;
+		struct fixture *f = half_written(way_ms, &write);
+		uint64_t read = fixture_read(f, 2, "k", true);
+		assert_int_equal(fixture_await(f, read), OUT_OK);
+		assert_string_equal(fixture_result(f, read)->value, "new");
+		fixture_free(f);
+	}
+}
+
+/* Danger: each write-back lengthens the lease, and the next reader sees it half done. */
+static void reader_writes_nothing_that_is_finished_meanwhile(void **state)
+{
+	uint64_t write;
+	struct fixture *f = half_written(1, &write);
+	fixture_delay(f, 1, 2, MSG_PREPARE);
+	uint64_t read = fixture_read(f, 1, "k", true);
+	fixture_run_ms(f, 200);
+	fixture_let_go_of(f, MSG_ACCEPT); /* any later one is held up */
+	fixture_let_go_of(f, MSG_PREPARE);
+	assert_int_equal(fixture_outcome(f, read), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -106,6 +157,9 @@ int main(void)
 		cmocka_unit_test(far_copy_keeps_up),
 		cmocka_unit_test(reader_keeps_no_vote_from_a_young_lock),
 		cmocka_unit_test(waiting_reader_hears_a_far_master),
+		cmocka_unit_test(far_reader_leaves_the_holder_its_ballot),
+		cmocka_unit_test(far_reader_finishes_a_lost_write_in_time),
+		cmocka_unit_test(reader_writes_nothing_that_is_finished_meanwhile),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,11 @@
 /* READ: this node's copy, or linearizable by quorum (protocol.md 2.6). */
 #include "engine/coordinator/coordinator.h"
 
+enum {
+	WRITER_ROUNDS = 4, /* a far reader leaves a half-done write to its writer for so long ... */
+	SPARE_ROUNDS = 8,  /* ... if it has time for these: twice a read, a write-back and a read */
+};
+
 void read_local(struct engine *e, const struct op_request *r)
 {
 	struct result *out = &effect_new(e, FX_REPLY)->reply;
@@ -151,6 +156,10 @@ static bool another_may_finish(const struct engine *e, const struct op *op)
 {
 	uint64_t age_ns = e->now.fast_ns - op->asked_fast_ns;
 	if (age_ns < PROMISE_CAP_MS * NS_PER_MS && age_ns < e->attempt_ns / 16)
+		return true;
+	uint64_t round_ns = e->now.fast_ns - op->t0_ns;
+	bool has_time = e->now.fast_ns + SPARE_ROUNDS * round_ns < op->deadline_ns;
+	if (age_ns < WRITER_ROUNDS * round_ns && has_time)
 		return true;
 	const struct op *racer = op_other_racer(e, op);
 	return racer != NULL && e->now.fast_ns - racer->t0_ns < round_again_ns(e);
