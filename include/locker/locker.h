@@ -119,15 +119,16 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
 /* ---- A client: the nodes of one cluster ----
  * Commands are sent one behind the other without waiting, and connections are shared: one for what
  * keeps locks, one for each 8,192 that wait in line for a lock, one for each 1,000 elections that
- * are followed, one for all else; one more for each WAITFOR and WAITRELEASE. When the node does not
- * answer, has no quorum or no copy, all that goes on at the next node, and stays there. Where
- * somebody waits for long, the node is asked now and then whether it is alive, so that one that
- * stands still is left within one and a half answer timeouts. One that has lost its links to the
- * masters is left as soon, if another node has a quorum. A wait for a shared value ends then, as at
- * a node that dies. With a single address, as of a balancer, the client dials anew when its node
- * has no quorum, at most four times a second; but waiters and locker_ask() stay where they are:
- * name each node if you can. Who has lost the node where he waited waits on until his time is over,
- * also while no other node can be reached or has a quorum. Nodes of a version that knows no LOCK
+ * are followed, one for all else; one more for each WAITFOR and WAITRELEASE, and one while a
+ * locker_update() is repeated. When the node does not answer, has no quorum or no copy, all that
+ * goes on at the next node, and stays there. Where somebody waits for long, the node is asked now
+ * and then whether it is alive, so that one that stands still is left within one and a half answer
+ * timeouts. One that has lost its links to the masters is left as soon, if another node has a
+ * quorum. A wait for a shared value ends then, as at a node that dies. With a single address, as of
+ * a balancer, the client dials anew when its node has no quorum, at most four times a second; but
+ * waiters and locker_ask() stay where they are: name each node if you can. Who has lost the node
+ * where he waited waits on until his time is over, also while no other node can be reached or has a
+ * quorum. Nodes of a version that knows no LOCK
  * ... ASYNC get a connection for each wait in line. Where a node has a port for each of its threads
  * (--shard-ports), the first and the last of these connections get others beside them, one for each
  * thread, so that commands reach the thread that serves their key; where such a port cannot be

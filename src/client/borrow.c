@@ -36,7 +36,8 @@ static struct request *find_stalled_update(const struct locker_client *c)
 {
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->lane != LANE_ASK || conn->state == CONN_READY)
+		if ((conn->lane != LANE_ASK && conn->lane != LANE_REPEAT) ||
+			conn->state == CONN_READY)
 			continue;
 		for (struct list *at = conn->queued.next; at != &conn->queued; at = at->next) {
 			struct request *r = container_of(at, struct request, link);

@@ -22,6 +22,7 @@ static const size_t loads_max[] = {
 	[LANE_ASK] = SIZE_MAX,
 	[LANE_KEEP] = SIZE_MAX,
 	[LANE_HEDGE] = SIZE_MAX,
+	[LANE_REPEAT] = SIZE_MAX,
 	[LANE_PULSE] = SIZE_MAX,
 	[LANE_WAIT] = 1,
 	[LANE_RAW] = 1,
@@ -740,7 +741,7 @@ bool conn_lend_to_update(struct locker_client *c, struct request *r)
 {
 	for (struct list *l = c->conns.next; r->updates_lock && l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->lane == LANE_KEEP && is_idle(conn)) {
+		if ((conn->lane == LANE_KEEP || conn->lane == LANE_ASK) && is_idle(conn)) {
 			request_take_off(r);
 			conn_enqueue(conn, r);
 			return true;

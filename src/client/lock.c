@@ -222,11 +222,14 @@ static struct locker_command update_of(const struct locker_lock *l)
 static enum locker_outcome send(struct locker_lock *l, const struct locker_command *command,
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, struct hearer *hearer)
 {
-	struct request *r = request_submit(l->client, command, timeout_ns, answer_ns, done, l);
+	struct locker_client *c = l->client;
+	struct request *r =
+		command->verb == LOCKER_UPDATE
+			? request_update(c, command, l->unsettled, timeout_ns, answer_ns, done, l)
+			: request_submit(c, command, timeout_ns, answer_ns, done, l);
 
 	if (!r)
 		return LOCKER_MEMORY;
-	r->updates_lock = command->verb == LOCKER_UPDATE;
 	l->request = r;
 	l->hedge_ns = NEVER_NS;
 	l->hearer = hearer;

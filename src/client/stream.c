@@ -205,7 +205,9 @@ static void encode_queued(struct conn *conn)
 
 void conn_flush(struct conn *conn)
 {
-	if ((conn->retired || conn->lane == LANE_HEDGE) && conn->load == 0) {
+	bool is_passing = conn->lane == LANE_HEDGE || conn->lane == LANE_REPEAT;
+
+	if ((conn->retired || is_passing) && conn->load == 0) {
 		conn_end(conn);
 		return;
 	}

@@ -33,7 +33,7 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 	bool was_sent = r->on_wire;
 	char why[96];
 
-	if (was_sent && conn->lane == LANE_KEEP)
+	if (was_sent && (conn->lane == LANE_KEEP || conn->lane == LANE_REPEAT))
 		put_slow_key_last(&conn->sent);
 	if (over) {
 		(void)snprintf(
@@ -110,6 +110,20 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 		like.command.wait_ms = 0;
 	like.wait_end_ns = later(c->now_ns, like.command.wait_ms * NS_PER_MS);
 	like.end_ns = later(like.wait_end_ns, timeout_ns);
+	return submit(c, &like);
+}
+
+struct request *request_update(struct locker_client *c, const struct locker_command *command,
+	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
+{
+	struct request like = {.command = *command,
+		.updates_lock = true,
+		.settles = settles,
+		.done = done,
+		.context = context,
+		.answer_ns = answer_ns,
+		.end_ns = later(c->now_ns, timeout_ns)};
+
 	return submit(c, &like);
 }
 

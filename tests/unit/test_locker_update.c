@@ -214,6 +214,29 @@ static void test_update_takes_extensions_along_from_a_node_that_hangs(void **sta
 	world_answer(&world, world_expect(&world, 1, "EXTEND k w 900 TOKEN 7"), GRANT("7", "899"));
 }
 
+/* Danger: both go from node to node in the same order, and no extension goes out meanwhile. */
+static void test_update_is_not_repeated_behind_a_slow_lock(void **state)
+{
+	static struct heard other;
+	struct locker_command slow = {.verb = LOCKER_LOCK,
+		.key = locker_text("s"),
+		.value = locker_text("v"),
+		.ttl_ms = 900};
+
+	assert_int_equal(locker_submit(world.client, &slow, heard_fn, &other), LOCKER_OK);
+	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
+	world_expect(&world, 0, "LOCK s v 900");
+	world_expect(&world, 0, "UPDATE k v w TOKEN 7");
+	world_pass(&world, 225);
+	int held_up = world_expect_start(&world, 1, "LOCK s")->fd;
+	struct fake_command *again = world_expect(&world, 1, "UPDATE k v w TOKEN 7");
+	assert_int_not_equal(again->fd, held_up);
+	world_answer(&world, again, "-BUSY x\r\n"); /* so the next request finds out */
+	world_settle(&world);
+	world_pass(&world, 100);
+	assert_int_not_equal(world_expect(&world, 1, "UPDATE k v w TOKEN 7")->fd, held_up);
+}
+
 static void test_update_waits_for_an_extension(void **state)
 {
 	world_pass(&world, 300);
@@ -255,6 +278,7 @@ int main(void)
 		TEST(test_update_freed_with_two_values),
 		TEST(test_update_leaves_time_to_extend),
 		TEST(test_update_takes_extensions_along_from_a_node_that_hangs),
+		TEST(test_update_is_not_repeated_behind_a_slow_lock),
 		TEST(test_update_waits_for_an_extension),
 		TEST(test_update_misuse),
 	};
