@@ -46,6 +46,16 @@ static void close_socket(struct conn *conn)
 	conn->wants_write = false;
 }
 
+/* A node that stands still reads a LOCK and the end of the stream together, and would grant it as
+ * to `nc -N`. A reset tells it that nobody listens. SO_LINGER sends none while a child has a copy.
+ */
+static void reset_socket(const struct conn *conn)
+{
+	const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
+
+	(void)!connect(conn->fd, &nowhere, sizeof nowhere);
+}
+
 /* True in the first round, while the name has another node to try. */
 static bool has_next_host(const struct conn *conn)
 {
@@ -501,6 +511,8 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	va_start(ap, format);
 	(void)vsnprintf(what, sizeof what, format, ap);
 	va_end(ap);
+	if (conn->state == CONN_READY && conn->lane >= LANE_WAIT)
+		reset_socket(conn);
 	close_socket(conn);
 	timer_cancel(&c->timers, &conn->timer);
 	if (conn->direct) {

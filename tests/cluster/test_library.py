@@ -270,6 +270,19 @@ class Failures(ClusterCase):
         self.assertEqual(shell.ask("release"), "OK")
         self.assertEqual(shell.end(), 0)
 
+    def test_a_node_that_goes_on_grants_nothing_to_a_waiter_that_has_left(self) -> None:
+        """It reads the LOCK and the end of its connection together. Danger: the key is shut for a lease."""
+        with Cluster(3) as cluster:
+            shell = LockShell(self, cluster.addresses(), self.key, 60000)
+            self.assertEqual((shell.ask("take 20000"), shell.ask("release")), ("OK", "OK"))
+            cluster[1].pause()
+            self.assertEqual((shell.ask("take 20000"), shell.ask("release")), ("OK", "OK"))
+            cluster[1].resume()
+            with cluster[1].client() as resumed, cluster[2].client() as client:
+                eventually(lambda: resumed.cmd("READ", "other", "QUORUM") is None, "it has a quorum")
+                self.assertGranted(client.cmd("LOCK", self.key, "next", 1000, "WAIT", 8000))
+            self.assertEqual(shell.end(), 0)
+
     def test_the_node_in_use_is_killed(self):
         with Cluster(3, **DIRECT) as cluster:
             self.assert_kept(cluster, lambda node: node.kill())
