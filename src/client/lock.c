@@ -10,6 +10,7 @@ enum {
 	BATCHES_PER_LEASE = 16,
 	PATIENCE_MIN_MS = 50, /* with a node; less would call every hiccup a failure */
 	RETRY_MIN_MS = 5,
+	LONG_WAIT_LEASES = 10,
 };
 
 /* ---- validity ----
@@ -480,12 +481,30 @@ static void lock_released(
 	hear(l, &l->hearer, reply->outcome, reply);
 }
 
+/* Clocks may drift apart during a wait, and the node takes that off the grant: by default a whole
+ * lease for a wait of 500. The masters keep all of it, so an extension brings it back. */
+static bool is_worn_by_wait(const struct request *r, const struct locker_reply *reply)
+{
+	int64_t ttl_ms = r->command.ttl_ms;
+
+	return reply->outcome == LOCKER_OK && r->command.wait_ms > 0 &&
+	       reply->valid_ms > LONG_WAIT_LEASES * ttl_ms && reply->left_ms < ttl_ms / 3 * 2;
+}
+
+/* @r: the LOCK, or the EXTEND of a grant that is worn. */
 static void lock_taken(struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct locker_lock *l = r->context;
 	enum locker_outcome outcome = reply->outcome;
 
 	l->request = NULL;
+	if (is_worn_by_wait(r, reply)) {
+		struct locker_command extend = command_of(l, LOCKER_EXTEND);
+		extend.token = reply->token;
+		if (send(l, &extend, c->call_ns, l->patience_ns, lock_taken, l->hearer) ==
+			LOCKER_OK)
+			return;
+	}
 	l->state = LOCK_IDLE;
 	if (outcome == LOCKER_OK && reply->left_ms > 0) {
 		l->state = LOCK_HELD;
@@ -496,7 +515,7 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 		r->context = l->value_is_given ? NULL : r;
 		orphan_done(c, r, reply);
 	}
-	if (outcome == LOCKER_OK && l->state == LOCK_IDLE)
+	if ((outcome == LOCKER_OK || r->command.verb == LOCKER_EXTEND) && l->state == LOCK_IDLE)
 		outcome = LOCKER_LOST;
 	hear(l, &l->hearer, outcome, reply);
 }
