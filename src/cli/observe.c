@@ -1,5 +1,6 @@
 #include "programs.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
@@ -95,8 +96,10 @@ int observe_program(const struct options *o, int n, char **words)
 		locker_observer_new(c, locker_text(words[0]), on_change, &options, &observer);
 	if (outcome == LOCKER_OK)
 		observe(c);
+	int write_error = errno; /* main() reports it */
 	locker_observer_free(observer);
 	(void)locker_client_free(c);
+	errno = write_error;
 	if (outcome == LOCKER_MEMORY)
 		return report_failure(o, STATUS_UNSURE, "error", bytes_str("out of memory"));
 	return outcome == LOCKER_OK ? STATUS_UNSURE : usage_error("a name has 1 to 512 bytes");

@@ -49,11 +49,12 @@ static void close_socket(struct conn *conn)
 /* A node that stands still reads a LOCK and the end of the stream together, and would grant it as
  * to `nc -N`. A reset tells it that nobody listens. SO_LINGER sends none while a child has a copy.
  */
-static void reset_socket(const struct conn *conn)
+static void reset_waits(const struct conn *conn)
 {
 	const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
 
-	(void)!connect(conn->fd, &nowhere, sizeof nowhere);
+	if (conn->state == CONN_READY && conn->lane >= LANE_WAIT)
+		(void)!connect(conn->fd, &nowhere, sizeof nowhere);
 }
 
 /* True in the first round, while the name has another node to try. */
@@ -180,6 +181,9 @@ static void take(struct request *r, struct list *to)
 	r->unsure |= r->on_wire;
 	r->losses += r->on_wire;
 	r->moved |= r->on_wire;
+	/* Only a failure of the ordinary connection takes extensions away from a node that hangs.
+	 */
+	r->is_repeat |= r->updates_lock && r->on_wire && !r->conn->direct;
 	request_take_off(r);
 	list_add_tail(to, &r->link);
 }
@@ -210,6 +214,8 @@ void conn_end(struct conn *conn)
 {
 	struct list requests;
 
+	if (conn->load > 0)
+		reset_waits(conn);
 	take_requests(conn, &requests);
 	bury(conn);
 	while (!list_empty(&requests))
@@ -511,8 +517,7 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 	va_start(ap, format);
 	(void)vsnprintf(what, sizeof what, format, ap);
 	va_end(ap);
-	if (conn->state == CONN_READY && conn->lane >= LANE_WAIT)
-		reset_socket(conn);
+	reset_waits(conn);
 	close_socket(conn);
 	timer_cancel(&c->timers, &conn->timer);
 	if (conn->direct) {

@@ -205,7 +205,8 @@ struct request {
 	bool moved;  /* a connection has ended under it, or the node its wait */
 	bool stands; /* the node has taken it up, and will say more */
 	bool updates_lock; /* no extension of that lock goes out meanwhile */
-	bool settles;      /* ... and an earlier request for that update has ended UNKNOWN */
+	bool is_repeat;    /* ... and an ordinary connection has failed it, or it has ended UNKNOWN
+			      before */
 	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
 	bool is_hedge;     /* a copy of another request, on LANE_HEDGE */
 	bool twice;        /* two answers are due */
@@ -218,7 +219,7 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 	int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
 /* The same for the UPDATE of a lock. */
 struct request *request_update(struct locker_client *c, const struct locker_command *command,
-	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
+	bool is_repeat, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context);
 /* Follow a key until request_cancel(). @done: no node can be followed, or knows how. */
 struct request *request_observe(struct locker_client *c, struct locker_bytes key, news_fn news,
 	request_fn done, void *context);

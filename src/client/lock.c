@@ -501,6 +501,7 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 	if (is_worn_by_wait(r, reply)) {
 		struct locker_command extend = command_of(l, LOCKER_EXTEND);
 		extend.token = reply->token;
+		extend.ttl_ms = r->command.ttl_ms;
 		if (send(l, &extend, c->call_ns, l->patience_ns, lock_taken, l->hearer) ==
 			LOCKER_OK)
 			return;

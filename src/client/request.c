@@ -28,7 +28,7 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case VERB_SHORTEN:
 		return r->is_hedge ? LANE_HEDGE : LANE_KEEP;
 	case LOCKER_UPDATE: /* a slow command before it would hold it up at each node */
-		return r->updates_lock && (r->losses > 0 || r->settles) ? LANE_REPEAT : LANE_ASK;
+		return r->is_repeat ? LANE_REPEAT : LANE_ASK;
 	case LOCKER_LOCK:
 		if (waits(r) && !c->no_async)
 			return LANE_LINE;

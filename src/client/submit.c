@@ -114,11 +114,11 @@ struct request *request_submit(struct locker_client *c, const struct locker_comm
 }
 
 struct request *request_update(struct locker_client *c, const struct locker_command *command,
-	bool settles, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
+	bool is_repeat, int64_t timeout_ns, int64_t answer_ns, request_fn done, void *context)
 {
 	struct request like = {.command = *command,
 		.updates_lock = true,
-		.settles = settles,
+		.is_repeat = is_repeat,
 		.done = done,
 		.context = context,
 		.answer_ns = answer_ns,

@@ -103,6 +103,25 @@ static void test_direct_whole_node_is_left_when_another_extends_first(void **sta
 	locker_lock_free(lock);
 }
 
+/* Danger: a new connection takes the update past a node that hangs, and extensions stay there. */
+static void test_direct_update_goes_on_by_the_ordinary_connection(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text(OF_SECOND), .ttl_ms = 900};
+	struct locker_lock *lock;
+
+	open_both();
+	int ordinary = world.nodes[0].conns[0].fd;
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 1, "LOCK"), GRANT("7", "899"));
+	world_settle(&world);
+	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 1, "UPDATE");
+	world_pass(&world, 200);
+	assert_int_equal(world_expect_start(&world, 0, "UPDATE")->fd, ordinary);
+	locker_lock_free(lock);
+}
+
 static void test_direct_not_to_another_node(void **state)
 {
 	tell_threads("xy", world.nodes[1].port);
@@ -285,6 +304,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_direct_once_it_is_up),
 		TEST(test_direct_whole_node_is_left_when_another_extends_first),
+		TEST(test_direct_update_goes_on_by_the_ordinary_connection),
 		TEST(test_direct_not_to_another_node),
 		TEST(test_direct_not_where_it_is_refused),
 		TEST(test_direct_not_by_nonsense),

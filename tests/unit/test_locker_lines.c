@@ -1,9 +1,11 @@
 /* Waiting in line: many on one connection, what becomes of them when their node does, and who
  * leaves. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include <cmocka.h>
 
@@ -367,6 +369,24 @@ static void test_lines_nonsense_is_no_push(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_HELD);
 }
 
+/* Danger: a node that stands still takes a plain close for that of a client which reads on. */
+static void test_lines_are_reset_when_the_client_is_freed(void **state)
+{
+	char rest[1024];
+	ssize_t got;
+
+	submit_all();
+	int fd = world_expect_start(&world, 0, "LOCK k a")->fd;
+	locker_lock_free(lock);
+	lock = NULL;
+	assert_int_equal(locker_client_free(world.client), LOCKER_OK);
+	world.client = NULL;
+	do
+		got = recv(fd, rest, sizeof rest, 0);
+	while (got > 0 || (got < 0 && errno == EAGAIN));
+	assert_true(got < 0 && errno == ECONNRESET);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -388,6 +408,7 @@ int main(void)
 		TEST(test_lines_who_left_a_lost_node_is_not_sure),
 		TEST(test_lines_at_a_node_of_before),
 		TEST(test_lines_who_is_freed_stands_nowhere_else),
+		TEST(test_lines_are_reset_when_the_client_is_freed),
 		TEST(test_lines_nonsense_is_no_push),
 	};
 	return cmocka_run_group_tests_name("locker_lines", tests, NULL, NULL);

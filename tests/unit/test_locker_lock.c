@@ -706,12 +706,12 @@ static void test_lock_leaves_an_idle_loop_alone(void **state)
 static struct fake_command *extension_after_a_long_wait(void)
 {
 	assert_int_equal(locker_acquire_async(lock, 600000, heard_fn, &heard), LOCKER_OK);
-	struct fake_command *wait = world_expect_start(&world, 0, "LOCK k v 900 WAIT");
+	struct fake_command *wait = world_expect_start(&world, 0, "LOCK k v");
 	world_answer(&world, wait, QUEUED("1"));
 	world_settle(&world);
 	world_pass(&world, 500000);
 	world_answer(&world, wait, PUSH("1", GRANT("7", "499899")));
-	struct fake_command *extend = world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
+	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k v");
 	assert_false(locker_lock_valid(lock));
 	assert_int_equal(heard.calls, 0);
 	return extend;
@@ -723,6 +723,12 @@ static void test_lock_is_not_lost_by_a_long_wait(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
 	assert_int_equal(locker_lock_token(lock), 7);
 	assert_int_equal(locker_lock_remaining_ms(lock), 899);
+}
+
+static void test_lock_keeps_its_least_time_after_a_long_wait(void **state)
+{
+	locker_lock_hold_at_least(lock, 1000);
+	assert_string_equal(extension_after_a_long_wait()->text, "EXTEND k v 1000 TOKEN 7");
 }
 
 static void test_lock_that_has_ended_in_a_long_wait(void **state)
@@ -808,6 +814,7 @@ int main(void)
 		TEST(test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly),
 		TEST(test_lock_kept_where_one_node_hangs_and_the_other_greets_slowly),
 		TEST(test_lock_is_not_lost_by_a_long_wait),
+		TEST(test_lock_keeps_its_least_time_after_a_long_wait),
 		TEST(test_lock_that_has_ended_in_a_long_wait),
 		TEST(test_lock_freed_after_a_long_wait_is_given_back),
 		TEST(test_lock_misuse),
