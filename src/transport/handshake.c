@@ -160,6 +160,16 @@ static bool has_old_file(const struct identity *self, const struct hello *h)
 	       h->after_inc <= self->live[h->node].greatest_inc;
 }
 
+/* It was only stopped or cut off, and lacks the votes of its successor. */
+static bool was_replaced(const struct identity *self, const struct hello *h)
+{
+	const uint64_t *lives = self->live[h->node].lives;
+	bool is_former = false;
+	for (unsigned i = 1; i < LIVES_MAX; i++)
+		is_former |= lives[i] == h->inc;
+	return is_former && h->inc != lives[0] && is_master(self, h->node);
+}
+
 int handshake_check(const struct identity *self, const struct hello *h, uint8_t expected,
 	bool proven, char *why, size_t why_bytes)
 {
@@ -204,6 +214,11 @@ int handshake_check(const struct identity *self, const struct hello *h, uint8_t 
 			SEEN_FORMAT
 			": start it without --new-cluster (then it asks the others what it "
 			"has forgotten), or give it a new id",
+			h->node);
+	if (was_replaced(self, h))
+		return refuse(why, why_bytes,
+			"another process has run as node %u since this one began: end one of the "
+			"two for good, and restart this one if it is to stay",
 			h->node);
 	/* In any role: a node becomes a master without another hello. */
 	if (has_old_file(self, h))
@@ -279,6 +294,14 @@ void handshake_note(struct identity *self, const struct hello *h, uint16_t link_
 	/* Not only NODE_ACTIVE: a node in quarantine begins to vote without another hello. */
 	if (is_master(self, h->node) && h->status != NODE_NONMEMBER && h->status != NODE_REPLICA)
 		self->seen_inc[h->node] = h->inc;
+}
+
+void handshake_note_alive(struct identity *self, const struct hello *h)
+{
+	uint64_t *lives = self->live[h->node].lives;
+	if (lives[0] != h->inc)
+		memmove(lives + 1, lives, (LIVES_MAX - 1) * sizeof *lives);
+	lives[0] = h->inc;
 }
 
 void handshake_forget(struct identity *self, uint8_t node, uint16_t link_index, uint64_t inc)

@@ -7,6 +7,8 @@
 
 #include "wire/frame.h"
 
+enum { LIVES_MAX = 32 };
+
 /* What this node says of itself, and what it knows of others. */
 struct identity {
 	uint8_t node;
@@ -34,8 +36,9 @@ struct identity {
 	/* By node id: who is linked now, and by which links. */
 	struct {
 		uint64_t inc;
-		uint64_t greatest_inc; /* of all that have linked */
-		uint64_t links;        /* bit per index */
+		uint64_t greatest_inc;     /* of all that have linked */
+		uint64_t lives[LIVES_MAX]; /* handshake_note_alive(), the last one first */
+		uint64_t links;            /* bit per index */
 	} live[NODE_ID_MAX + 1];
 };
 _Static_assert(THREADS_MAX <= 64, "a bit per link");
@@ -78,6 +81,8 @@ bool handshake_moved(const struct identity *self, const struct hello *theirs, co
 uint8_t handshake_misnamed(const struct identity *self, const struct hello *theirs);
 /* Note an accepted hello, for link @link_index. */
 void handshake_note(struct identity *self, const struct hello *h, uint16_t link_index);
+/* Its sender is still there: it replaces the earlier lives of its node for good. */
+void handshake_note_alive(struct identity *self, const struct hello *h);
 /* That link is no more. */
 void handshake_forget(struct identity *self, uint8_t node, uint16_t link_index, uint64_t inc);
 

@@ -197,6 +197,8 @@ static void hand_over(struct peering *p, struct conn *c)
 	if (handshake_newer(p->self, h))
 		p->hooks.learn(p->hooks.arg, &h->config);
 	p->links[h->node] = links;
+	if (!sock_has_hung_up(c->fd)) /* a hello may have waited here since its sender died */
+		handshake_note_alive(p->self, h);
 	sock_hand_over(c->fd);
 	if (c->tls != NULL)
 		tls_detach(c->tls);

@@ -5,6 +5,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -83,6 +84,12 @@ int sock_connected(int fd)
 	if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
 		return -errno;
 	return -error;
+}
+
+bool sock_has_hung_up(int fd)
+{
+	struct pollfd look = {.fd = fd, .events = POLLRDHUP};
+	return poll(&look, 1, 0) == 1;
 }
 
 void sock_set_nonblocking(int fd)

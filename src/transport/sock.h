@@ -3,6 +3,7 @@
  * Non-blocking; all return -errno, -EAGAIN when poll is to be asked, never -EINTR. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -21,6 +22,8 @@ int sock_connect(const char *address, unsigned first, struct lookup **lookup, in
 	char *why, size_t why_bytes);
 /* 0, or what came of a non-blocking connect. */
 int sock_connected(int fd);
+/* The other side has closed, whatever is still to be received. */
+bool sock_has_hung_up(int fd);
 void sock_set_nonblocking(int fd);
 /* As an io_uring wants it: it answers -EAGAIN at once on a non-blocking file, instead of waiting.
  */

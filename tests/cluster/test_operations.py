@@ -69,6 +69,27 @@ class Identity(TestCase):
             finally:
                 twin.terminate()
 
+    def test_replaced_master_that_goes_on_stays_out(self) -> None:
+        """Danger: it lacks the votes of its successor, and helps to grant a lock twice."""
+        with Cluster(3) as cluster:
+            old, successor = cluster[2], Node(cluster, 2)
+            old.terminate()
+            old.start()
+            cluster.wait_active()
+            old.pause()
+            successor.log_path += ".successor"
+            successor.state_dir += ".successor"
+            successor.start(new_cluster=False, peer_advertise=old.peer_address)
+            try:
+                eventually(lambda: "peer 1: link 0 of 1 up" in successor.log(), "the successor gets in", 20)
+            finally:
+                successor.kill()
+                old.resume()
+            eventually(lambda: "another process has run as node 2" in old.log(), "it is refused", 20)
+            old.terminate()
+            old.start()
+            cluster.wait_active()
+
     def test_http_is_cut_off_with_a_line(self):
         with Cluster(1) as cluster:
             with cluster[1].client() as client:

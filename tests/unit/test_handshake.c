@@ -424,6 +424,28 @@ static void test_handshake_two_nodes_of_one_id(void **state)
 	assert_int_equal(check(), 0);
 }
 
+static void link_for_a_while(uint64_t inc)
+{
+	hello.inc = inc;
+	assert_int_equal(check(), 0);
+	handshake_note(&us, &hello, 0);
+	handshake_note_alive(&us, &hello);
+	handshake_forget(&us, hello.node, 0, inc);
+}
+
+/* Danger: it was only stopped or cut off, and votes without the locks of its successors. */
+static void test_handshake_refuses_a_master_that_was_replaced(void **state)
+{
+	link_for_a_while(222);
+	for (unsigned i = 1; i < LIVES_MAX; i++) { /* their clocks are behind */
+		link_for_a_while(222 - i);
+		link_for_a_while(222 - i);
+	}
+	hello.inc = 222;
+	assert_int_equal(check(), -EPROTO);
+	assert_non_null(strstr(why, "another process has run as node 2"));
+}
+
 static void test_handshake_only_that_refusal_is_fatal(void **state)
 {
 	hello.first_boot = true;
@@ -489,6 +511,7 @@ int main(void)
 			test_handshake_tells_an_old_copy_after_a_life_by_a_slow_clock, setup),
 		cmocka_unit_test_setup(test_handshake_tells_the_old_copy_of_a_replica, setup),
 		cmocka_unit_test_setup(test_handshake_two_nodes_of_one_id, setup),
+		cmocka_unit_test_setup(test_handshake_refuses_a_master_that_was_replaced, setup),
 		cmocka_unit_test_setup(test_handshake_only_that_refusal_is_fatal, setup),
 	};
 	return cmocka_run_group_tests_name("handshake", tests, NULL, NULL);

@@ -247,6 +247,34 @@ static void a_node_with_the_secret_gets_a_link(void **state)
 	part(&o);
 }
 
+/* Life @inc of node 3 sends its hello. True if it gets a link, which then ends. */
+static bool life_links(uint64_t inc, bool hangs_up)
+{
+	uint8_t bytes[HELLO_MAX_BYTES];
+	struct hello h = hello_of(3);
+	struct other o = dial(NULL);
+	h.inc = inc;
+	size_t n = hello_encode(bytes, &h);
+	assert_int_equal(sock_send(o.fd, bytes, n), n);
+	if (hangs_up)
+		sock_finish(o.fd);
+	w.links = 0;
+	for (int i = 0; i < PATIENCE && sock_peek(o.fd, bytes, 1) == -EAGAIN; i++)
+		turn();
+	part(&o);
+	return w.links == 1 && link_ends(&w.link);
+}
+
+/* Danger: it has waited while this node stood still, and locks the true master out. */
+static void hello_of_a_dead_twin_replaces_nobody(void **state)
+{
+	assert_true(life_links(7, false));
+	(void)life_links(8, true);
+	assert_true(life_links(7, false));
+	assert_true(life_links(9, false));
+	assert_false(life_links(7, false));
+}
+
 static void a_node_is_not_the_one_that_it_says(void **state)
 {
 	struct hello h = hello_of(1), got;
@@ -546,6 +574,7 @@ int main(void)
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(absent_master_is_dialled_once_in_an_attempt_time),
+		TEST(hello_of_a_dead_twin_replaces_nobody),
 		TEST(late_end_of_a_connection_ends_no_later_one),
 		TEST(an_old_node_is_dialled_without_tls_until_its_link_ends),
 		TEST(another_secret_costs_no_link_where_tls_is_not_required),
