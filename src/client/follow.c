@@ -52,6 +52,7 @@ static void set_state(struct follower *f, enum locker_outcome state, struct byte
 	free(f->value);
 	f->value = kept;
 	f->state = state;
+	f->overtaken = true;
 	f->changed(f, NULL);
 }
 
@@ -140,7 +141,7 @@ static void majority_replied(
 	if (!f->watch)
 		return; /* the timer is for the next watch, which tells the state */
 	/* The node that is followed was faster. */
-	if (f->token != f->asked_token || f->node == SILENT ||
+	if (f->overtaken || f->token != f->asked_token || f->node == SILENT ||
 		(f->node != BEHIND && !f->thorough)) {
 		if (f->look.slot == 0 && f->node != SILENT && (f->node == BEHIND || f->thorough))
 			look_in(f, 0); /* it was due meanwhile */
@@ -155,7 +156,7 @@ static void majority_replied(
 		look_later(f);
 		return;
 	}
-	if (reply->outcome == LOCKER_OK && (f->asked_free || !has_ended(f, reply->token)))
+	if (reply->outcome == LOCKER_OK)
 		is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
 	if (f->node != BEHIND)
 		look_later(f);
@@ -191,7 +192,7 @@ static void look(struct locker_client *c, struct timer *t)
 			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
 	} else if (!f->asked) {
 		f->asked_token = f->token;
-		f->asked_free = f->state == LOCKER_NONE;
+		f->overtaken = false;
 		f->asked =
 			request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);
 		if (!f->asked)

@@ -18,7 +18,7 @@ struct follower {
 	struct request *watch; /* follows the key at a node */
 	struct request *asked; /* a majority, where that node seems to be behind */
 	uint64_t asked_token;
-	bool asked_free; /* the end of that lock had been reported by then */
+	bool overtaken; /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
 	size_t silent_nodes;     /* that have said, one after another, that they have no copy */

@@ -117,6 +117,19 @@ static void test_observer_asks_a_majority_now_and_then(void **state)
 	assert_seen(3, LOCKER_OK, "you");
 }
 
+static void test_observer_goes_back_to_no_value_that_was_written_over(void **state)
+{
+	struct fake_command *watch = follow(0, GRANTED("old", "9"));
+
+	world_pass(&world, 2000);
+	struct fake_command *ask = world_expect(&world, 0, "HOLDER k QUORUM");
+	world_answer(&world, watch, NEWS("$7\r\nupdated\r\n$3\r\nnew\r\n:9\r\n"));
+	world_settle(&world);
+	world_answer(&world, ask, HOLDER("old", "9"));
+	world_settle(&world);
+	assert_seen(2, LOCKER_OK, "new");
+}
+
 /* Danger: the next question is due while one is under way, and none is ever asked again. */
 static void test_observer_asks_again_after_an_answer_that_was_overtaken(void **state)
 {
@@ -265,6 +278,7 @@ int main(void)
 		WORLD(test_observer_counts_a_node_without_a_copy_once),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
+		WORLD(test_observer_goes_back_to_no_value_that_was_written_over),
 		WORLD(test_observer_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_observer", tests, NULL, NULL);
