@@ -373,7 +373,7 @@ enum { BORROW_MS = 50 }; /* a new connection has this time to come up */
 bool conn_can_lend(const struct conn *conn);
 /* NULL: none can. */
 struct conn *conn_find_lender(const struct locker_client *c);
-/* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP. */
+/* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP or LANE_ASK. */
 bool conn_lend_to_update(struct locker_client *c, struct request *r);
 void borrow_fire(struct locker_client *c, struct timer *t);
 
