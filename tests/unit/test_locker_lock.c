@@ -702,50 +702,6 @@ static void test_lock_leaves_an_idle_loop_alone(void **state)
 	assert_int_equal(loop_wakes(), 1);
 }
 
-/* The node takes the drift of 500 s off the lease, and nothing is left. */
-static struct fake_command *extension_after_a_long_wait(void)
-{
-	assert_int_equal(locker_acquire_async(lock, 600000, heard_fn, &heard), LOCKER_OK);
-	struct fake_command *wait = world_expect_start(&world, 0, "LOCK k v");
-	world_answer(&world, wait, QUEUED("1"));
-	world_settle(&world);
-	world_pass(&world, 500000);
-	world_answer(&world, wait, PUSH("1", GRANT("7", "499899")));
-	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k v");
-	assert_false(locker_lock_valid(lock));
-	assert_int_equal(heard.calls, 0);
-	return extend;
-}
-
-static void test_lock_is_not_lost_by_a_long_wait(void **state)
-{
-	world_answer(&world, extension_after_a_long_wait(), GRANT("7", "899"));
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	assert_int_equal(locker_lock_token(lock), 7);
-	assert_int_equal(locker_lock_remaining_ms(lock), 899);
-}
-
-static void test_lock_keeps_its_least_time_after_a_long_wait(void **state)
-{
-	locker_lock_hold_at_least(lock, 1000);
-	assert_string_equal(extension_after_a_long_wait()->text, "EXTEND k v 1000 TOKEN 7");
-}
-
-static void test_lock_that_has_ended_in_a_long_wait(void **state)
-{
-	world_answer(&world, extension_after_a_long_wait(), "-NOTFOUND x\r\n");
-	assert_int_equal(world_await(&world, &heard), LOCKER_LOST);
-	assert_false(locker_lock_valid(lock));
-}
-
-static void test_lock_freed_after_a_long_wait_is_given_back(void **state)
-{
-	struct fake_command *extend = extension_after_a_long_wait();
-	remake(true, "v");
-	world_answer(&world, extend, GRANT("7", "899"));
-	world_expect(&world, 0, "RELEASE k v TOKEN 7");
-}
-
 static void test_lock_misuse(void **state)
 {
 	struct locker_lock_options options = {.key = locker_text("k"), .ttl_ms = 0};
@@ -813,10 +769,6 @@ int main(void)
 		TEST(test_lock_patience_grows_when_all_nodes_are_slow),
 		TEST(test_lock_kept_where_one_node_is_dead_and_the_other_greets_slowly),
 		TEST(test_lock_kept_where_one_node_hangs_and_the_other_greets_slowly),
-		TEST(test_lock_is_not_lost_by_a_long_wait),
-		TEST(test_lock_keeps_its_least_time_after_a_long_wait),
-		TEST(test_lock_that_has_ended_in_a_long_wait),
-		TEST(test_lock_freed_after_a_long_wait_is_given_back),
 		TEST(test_lock_misuse),
 	};
 	return cmocka_run_group_tests_name("locker_lock", tests, NULL, NULL);

@@ -1,0 +1,87 @@
+/* A grant comes after a wait of very many leases. Danger: the client calls it lost. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "fake_node.h"
+
+static struct fake_world world;
+static struct locker_lock *lock;
+static struct heard heard;
+
+static int setup(void **state)
+{
+	struct locker_lock_options options = {
+		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900, .extend = true};
+
+	heard = (struct heard){0};
+	world_open(&world, (struct locker_client_options){0});
+	return locker_lock_new(world.client, &options, &lock) == LOCKER_OK ? 0 : -1;
+}
+
+static int teardown(void **state)
+{
+	locker_lock_free(lock);
+	world_close(&world);
+	return 0;
+}
+
+/* The node takes the drift of 500 s off the lease, and nothing is left. */
+static struct fake_command *extension_after_a_long_wait(void)
+{
+	assert_int_equal(locker_acquire_async(lock, 600000, heard_fn, &heard), LOCKER_OK);
+	struct fake_command *wait = world_expect_start(&world, 0, "LOCK k v");
+	world_answer(&world, wait, QUEUED("1"));
+	world_settle(&world);
+	world_pass(&world, 500000);
+	world_answer(&world, wait, PUSH("1", GRANT("7", "499899")));
+	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k v");
+	assert_false(locker_lock_valid(lock));
+	assert_int_equal(heard.calls, 0);
+	return extend;
+}
+
+static void test_lock_is_not_lost_by_a_long_wait(void **state)
+{
+	world_answer(&world, extension_after_a_long_wait(), GRANT("7", "899"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	assert_int_equal(locker_lock_token(lock), 7);
+	assert_int_equal(locker_lock_remaining_ms(lock), 899);
+}
+
+static void test_lock_keeps_its_least_time_after_a_long_wait(void **state)
+{
+	locker_lock_hold_at_least(lock, 1000);
+	assert_string_equal(extension_after_a_long_wait()->text, "EXTEND k v 1000 TOKEN 7");
+}
+
+static void test_lock_that_has_ended_in_a_long_wait(void **state)
+{
+	world_answer(&world, extension_after_a_long_wait(), "-NOTFOUND x\r\n");
+	assert_int_equal(world_await(&world, &heard), LOCKER_LOST);
+	assert_false(locker_lock_valid(lock));
+}
+
+static void test_lock_freed_after_a_long_wait_is_given_back(void **state)
+{
+	struct fake_command *extend = extension_after_a_long_wait();
+	locker_lock_free(lock);
+	lock = NULL;
+	world_answer(&world, extend, GRANT("7", "899"));
+	world_expect(&world, 0, "RELEASE k v TOKEN 7");
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(test_lock_is_not_lost_by_a_long_wait),
+		TEST(test_lock_keeps_its_least_time_after_a_long_wait),
+		TEST(test_lock_that_has_ended_in_a_long_wait),
+		TEST(test_lock_freed_after_a_long_wait_is_given_back),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
