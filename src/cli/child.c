@@ -7,20 +7,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "helper.h"
+
 enum { EXIT_CANNOT_RUN = 126, EXIT_NOT_FOUND = 127, EXIT_SIGNALLED = 128 };
-enum { FILES_MAX = 65536 }; /* that the guard closes one by one, without close_range() */
 
 /* ---- the guard ---- */
-
-/* Neither pkill nor killall may find it under the name of the one it watches. */
-static void take_another_name(void)
-{
-	static const char name[] = "lock-guard";
-
-	(void)prctl(PR_SET_NAME, name);
-	for (size_t i = 0; program_invocation_name[i]; i++)
-		program_invocation_name[i] = i < sizeof name ? name[i] : '\0';
-}
 
 /* Until the last term is over, or the parent is gone. After a pause later terms may be waiting. */
 static void wait_out(struct child_term term, int fd, int alarm_fd)
@@ -42,13 +33,8 @@ static void wait_out(struct child_term term, int fd, int alarm_fd)
 static _Noreturn void guard(const struct child *c, int fd, int alarm_fd)
 {
 	(void)setpgid(0, 0);
-	take_another_name();
 	if (dup2(fd, 0) == 0 && dup2(alarm_fd, 1) == 1) {
-		/* Nothing else stays open: a pipe that our parent has left is at its end. */
-		if (close_range(2, ~0U, 0) < 0) {
-			for (int other = 2; other < FILES_MAX; other++)
-				close(other);
-		}
+		helper_detach("lock-guard", 2);
 		wait_out(c->term, 0, 1);
 	}
 	(void)kill(-c->pid, SIGKILL);
@@ -105,7 +91,8 @@ static _Noreturn void run_command(char *const *argv, char *const *envp, const si
 	/* Not before the guard is there. */
 	if (read(go_fd, &go, 1) != 1)
 		_exit(EXIT_CANNOT_RUN);
-	/* The guard closes its copy of the pipe when it has a group and a name of its own. */
+	/* Guard and sentinel close their copies of the pipe when they have their groups and names.
+	 */
 	if (read(go_fd, &go, 1) != 0)
 		_exit(EXIT_CANNOT_RUN);
 	(void)sigprocmask(SIG_SETMASK, mask, NULL);
@@ -152,8 +139,7 @@ int child_start(struct child *c, char *const *argv, char *const *envp, const sig
 	int go[2] = {-1, -1}, failure[2] = {-1, -1};
 	int r = 0;
 
-	*c = (struct child){
-		.term = {since, run_ns}, .terminal_fd = open("/dev/tty", O_RDWR | O_CLOEXEC)};
+	*c = (struct child){.term = {since, run_ns}};
 	/* Orphans of the group become ours: its end is known when all of them are waited for. */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	if (pipe2(go, O_CLOEXEC) < 0 || pipe2(failure, O_CLOEXEC | O_NONBLOCK) < 0)
@@ -163,11 +149,10 @@ int child_start(struct child *c, char *const *argv, char *const *envp, const sig
 	if (r < 0) {
 		close_pipe(go);
 		close_pipe(failure);
-		if (c->terminal_fd >= 0)
-			close(c->terminal_fd);
 		return r;
 	}
 	c->failure_fd = failure[0];
+	terminal_open(&c->terminal, c->pid);
 	(void)!write(go[1], "", 1);
 	close_pipe(go);
 	close(failure[1]);
@@ -207,11 +192,14 @@ int child_reap(struct child *c)
 		} else if (pid == c->guard) {
 			close(c->guard_fd);
 			c->guard = 0;
-		} else if (pid == c->pid && WIFSTOPPED(status)) {
+		} else if ((pid == c->pid || pid == c->terminal.sentinel) && WIFSTOPPED(status)) {
 			stopped_by = WSTOPSIG(status);
+		} else if (pid == c->terminal.sentinel) {
+			c->terminal.sentinel = 0;
 		} else if (pid == c->pid) {
 			c->status = status;
 			c->ended = true;
+			terminal_end_sentinel(&c->terminal);
 		}
 	}
 	c->gone = is_gone(c);
@@ -223,30 +211,10 @@ int child_reap(struct child *c)
 	return stopped_by;
 }
 
-void child_follow_stop(struct child *c, int number)
-{
-	pid_t foreground = c->terminal_fd < 0 ? -1 : tcgetpgrp(c->terminal_fd);
-
-	if (c->terminal_fd < 0 || (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU))
-		return;
-	if (number == SIGTSTP || foreground != getpgrp()) {
-		if (foreground == c->pid)
-			(void)tcsetpgrp(c->terminal_fd, getpgrp());
-		(void)raise(SIGSTOP);
-	}
-	bool wants_it = number != SIGTSTP || foreground == c->pid;
-	if (wants_it && tcgetpgrp(c->terminal_fd) == getpgrp())
-		(void)tcsetpgrp(c->terminal_fd, c->pid);
-	child_signal(c, SIGCONT);
-}
-
 int child_finish(struct child *c, int *ret_errno)
 {
-	if (c->terminal_fd >= 0) {
-		if (tcgetpgrp(c->terminal_fd) == c->pid)
-			(void)tcsetpgrp(c->terminal_fd, getpgrp());
-		close(c->terminal_fd);
-	}
+	c->interrupted = terminal_close(&c->terminal) && WIFSIGNALED(c->status) &&
+			 WTERMSIG(c->status) == SIGINT;
 	if (c->guard != 0) {
 		(void)kill(c->guard, SIGKILL);
 		(void)waitpid(c->guard, NULL, 0);

@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "elapsed.h"
+#include "terminal.h"
 
 /* What the guard is told. Smaller than PIPE_BUF: it comes whole. */
 struct child_term {
@@ -23,14 +24,15 @@ struct child {
 	pid_t pid;   /* and its process group */
 	pid_t guard; /* 0: it has died */
 	struct child_term term;
-	int guard_fd;    /* tells the guard until when */
-	int guard_errno; /* why no new guard could be started; the group is killed then */
-	int failure_fd;  /* errno, when the command could not be run */
-	int terminal_fd; /* -1: there is none */
-	bool ended;      /* the command itself: status is known */
-	bool killed;     /* the whole group */
-	bool gone;       /* and all of its group */
-	int status;      /* as waitpid() */
+	int guard_fd;     /* tells the guard until when */
+	int guard_errno;  /* why no new guard could be started; the group is killed then */
+	int failure_fd;   /* errno, when the command could not be run */
+	bool ended;       /* the command itself: status is known */
+	bool killed;      /* the whole group */
+	bool gone;        /* and all of its group */
+	int status;       /* as waitpid() */
+	bool interrupted; /* it died of SIGINT while it had the terminal; child_finish() sets it */
+	struct terminal terminal;
 };
 
 /* Run @argv with @envp and the signal mask @mask until @since + @run_ns at most. SIGTTOU has to be
@@ -45,9 +47,6 @@ void child_signal(struct child *c, int number);
  * the command has ended it is to be called from time to time: of some that are left in its group
  * nobody tells. */
 int child_reap(struct child *c);
-/* It was stopped by the terminal. Give it the terminal if that is what it wants; else stop as well,
- * for the shell to notice, and go on together. */
-void child_follow_stop(struct child *c, int number);
 
 /* For one that is gone: the exit status as a shell has it. *ret_errno: 0, or why it could not be
  * run. */

@@ -34,6 +34,9 @@ struct hold {
 	enum phase phase;
 	bool lost;
 	bool told_to_end; /* by a signal from outside */
+	bool ctrl_c;      /* the terminal has sent SIGINT to our group */
+	bool forwarded_sigint;
+	bool resumes; /* the command gets SIGCONT, once the lease is checked */
 	int64_t margin_ns, grace_ns;
 	struct lease told; /* what the guard of the command knows */
 	struct instant stops_since;
@@ -128,6 +131,7 @@ static int open_signals(struct hold *h)
 	(void)signal(SIGCHLD, SIG_DFL);
 	sigemptyset(&watched);
 	sigaddset(&watched, SIGCHLD);
+	sigaddset(&watched, SIGCONT);
 	for (size_t i = 0; i < sizeof forwarded / sizeof *forwarded; i++) {
 		if (sigaction(forwarded[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN)
 			sigaddset(&watched, forwarded[i]);
@@ -158,17 +162,32 @@ static void take_signals(struct hold *h)
 
 	while (read(h->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
 		int number = (int)info.ssi_signo;
+		bool ends = number == SIGTERM || number == SIGINT || number == SIGQUIT;
 
-		if (number == SIGCHLD)
+		/* A command that is stopped could not act on a signal that ends it. */
+		h->resumes |=
+			h->phase != PHASE_SEEKS && (ends || number == SIGHUP || number == SIGCONT);
+		if (number == SIGCHLD || number == SIGCONT)
 			continue;
-		h->told_to_end |= number == SIGTERM || number == SIGINT || number == SIGQUIT;
+		h->told_to_end |= ends;
+		h->forwarded_sigint |= number == SIGINT;
+		h->ctrl_c |= number == SIGINT && info.ssi_code == SI_KERNEL;
 		if (h->phase != PHASE_SEEKS)
 			child_signal(&h->child, number);
 		else if (number == SIGTSTP)
-			(void)raise(SIGSTOP);
+			terminal_suspend();
 		else
 			die_of(h, number);
 	}
+}
+
+/* A shell ends its script at Ctrl-C only if it gets SIGINT itself and its child dies of it. */
+static void pass_on_ctrl_c(const struct hold *h)
+{
+	if (h->ctrl_c)
+		(void)raise(SIGINT);
+	else if (h->child.interrupted && !h->forwarded_sigint)
+		(void)kill(0, SIGINT);
 }
 
 /* ---- phases ---- */
@@ -310,6 +329,9 @@ static int64_t serve_child(struct hold *h)
 
 	tell_guard(h);
 	at_most_ns = watch_lease(h);
+	if (h->resumes)
+		child_signal(&h->child, SIGCONT);
+	h->resumes = false;
 	stopped_by = child_reap(&h->child);
 	if (h->child.gone)
 		return 0;
@@ -317,8 +339,11 @@ static int64_t serve_child(struct hold *h)
 		ask_to_end(h);
 		return 1;
 	}
-	if (stopped_by && h->phase == PHASE_RUNS)
-		child_follow_stop(&h->child, stopped_by);
+	if (stopped_by && h->phase == PHASE_RUNS &&
+		terminal_follow_stop(&h->child.terminal, stopped_by)) {
+		h->resumes = true;
+		return 1;
+	}
 	if (h->child.ended && at_most_ns > GROUP_LOOK_NS)
 		at_most_ns = GROUP_LOOK_NS;
 	return at_most_ns > 0 ? at_most_ns : 1;
@@ -373,6 +398,8 @@ int hold_run(const struct hold_wish *w, bool *ret_again)
 	unblock_all(&h);
 	close(h.signal_fd);
 	close(h.alarm_fd);
+	if (status == 128 + SIGINT)
+		pass_on_ctrl_c(&h);
 	*ret_again = h.lost && !h.told_to_end;
 	return status;
 }

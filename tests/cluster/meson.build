@@ -18,6 +18,7 @@ foreach t : [
     ['library', 360, true],
     ['netns', 360, true, ['Changes', 'Vanished']],
     ['max_lease', 360, true],
+    ['terminal', 240, true],
     ['membership', 600, true, ['Members', 'BadInput', 'CommandLine']],
     ['http', 360, true],
     ['stuck_changes', 360, true],

@@ -7,7 +7,7 @@ Who ran when is judged by one clock: the commands write lines with the time of t
 import contextlib
 import json
 import os
-import pty
+import pathlib
 import random
 import select
 import shlex
@@ -115,6 +115,7 @@ class Runs:
         more.setdefault("stdout", subprocess.PIPE)
         more.setdefault("stderr", subprocess.PIPE)
         more.setdefault("preexec_fn", default_signals)
+        more.setdefault("start_new_session", True)  # without the terminal of whoever runs the tests
         process = subprocess.Popen(
             [LOCKER_CLI, "--node", nodes or self.cluster.addresses(), *map(str, words)], **more)
         self.addCleanup(put_away, process)
@@ -151,6 +152,7 @@ class Statuses(Runs, ClusterCase):
             self.assertEqual(done[2], b"")
         self.assertRun(self.run_under(self.key, "--", "sh", "-c", "kill -9 $$"), 137)
         self.assertRun(self.run_under(self.key, "--", "sh", "-c", "kill -TERM $$"), 143)
+        self.assertRun(self.run_under(self.key, "--", "sh", "-c", "kill -INT $$"), 130)
 
     def test_command_that_cannot_be_run(self):
         done = self.run_under(self.key, "--", "/nosuch/command")
@@ -544,56 +546,14 @@ class Signals(Runs, ClusterCase):
         process.send_signal(signal.SIGCONT)
         self.assertRun(self.end(process), LOST)
 
-    def test_ctrl_c_and_ctrl_z_on_a_terminal(self):
-        """The command reads the terminal; Ctrl-Z stops the job, for its shell to go on with; Ctrl-C
-        ends it."""
-        ours, theirs = pty.openpty()
-
-        def take_terminal():
-            default_signals()
-            os.close(os.open(os.ttyname(0), os.O_RDWR))
-        shell = subprocess.Popen(
-            ["bash", "--norc", "--noprofile", "--noediting", "-i"], stdin=theirs, stdout=theirs,
-            stderr=theirs, start_new_session=True,
-            env={**os.environ, "PS1": "$ ", "HISTFILE": ""},
-            preexec_fn=take_terminal)
-        os.close(theirs)
-        self.screen = b""
-
-        def clear():
-            for pid in [*children(shell.pid), shell.pid]:
-                os.kill(int(pid), signal.SIGKILL)
-            shell.wait()
-            os.close(ours)
-        self.addCleanup(clear)
-
-        def sees(text):
-            if select.select([ours], [], [], 0)[0]:
-                self.screen += os.read(ours, 65536)
-            return text in self.screen
-
-        def enter(line):
-            self.screen = b""
-            os.write(ours, line)
-        # No shell: one that is stopped in vfork() is not stopped to its parent.
-        script = "import time; print('run' + 'ning'); print('got ' + input()); time.sleep(50)"
-        enter(shlex.join([LOCKER_CLI, "--node", self.cluster.addresses(), "run", self.key, "--ttl",
-                          "30s", "--", sys.executable, "-c", script]).encode() + b"\n")
-        eventually(lambda: sees(b"running\r\n"), "it runs")
-        enter(b"hello\n")
-        eventually(lambda: sees(b"got hello"), "it reads the terminal")
-        enter(b"\x1a")
-        eventually(lambda: sees(b"Stopped"), "the job is stopped")
-        enter(b"fg\n")
-        eventually(lambda: sees(b"sleep(50)"), "it goes on")
-        eventually(lambda: str(os.tcgetpgrp(ours)) not in [str(shell.pid), *children(shell.pid)],
-                   "the command has the terminal again")
-        time.sleep(0.3)
-        enter(b"\x03")
-        eventually(lambda: sees(b"$ "), "it ends")
-        enter(b"echo status $?\n")
-        eventually(lambda: sees(b"status 130\r\n"), "the status")
-        enter(b"exit\n")
+    def test_a_stopped_command_is_resumed(self) -> None:
+        """Danger: the command stays stopped, and the lock is extended for ever."""
+        for number, status in ((signal.SIGCONT, 0), (signal.SIGTERM, 143)):
+            process = self.spawn("run", self.key, "--", "sh", "-c", "echo $$; kill -STOP $$")
+            stat = pathlib.Path(f"/proc/{int(process.stdout.readline())}/stat")
+            eventually(lambda: ") T " in stat.read_text(encoding="ascii"), "the command is stopped")
+            process.send_signal(number)
+            self.assertRun(self.end(process, timeout=20), status)
 
 
 class Failures(Runs, TestCase):

@@ -1,0 +1,127 @@
+#!/usr/bin/env python3
+"""The program `locker` on a terminal: input, Ctrl-C and Ctrl-Z."""
+import contextlib
+import os
+import pty
+import select
+import shlex
+import signal
+import subprocess
+import sys
+
+from harness import LOCKER_CLI, ClusterCase, eventually, main
+
+CTRL_C, CTRL_Z = "\x03", "\x1a"
+SHELL = "bash --norc --noprofile --noediting -i"
+# No shell as the command: one that is stopped in vfork() is not stopped to its parent.
+ECHO = shlex.join([sys.executable, "-c",
+                   "import signal, sys; signal.signal(2, signal.SIG_DFL); print('run' + 'ning', flush=True); "
+                   "[print('got', line, flush=True) for line in sys.stdin]"])
+SLEEP = "sh -c 'echo run\"\"ning; exec sleep 50'"
+
+
+def take_terminal() -> None:
+    for number in (signal.SIGINT, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU):
+        signal.signal(number, signal.SIG_DFL)
+    os.close(os.open(os.ttyname(0), os.O_RDWR))
+
+
+class Terminal:
+    """A session of its own, with `command` as the leader."""
+
+    def __init__(self, command: str = SHELL) -> None:
+        self.fd, self.slave = pty.openpty()
+        self.screen = b""
+        self.leader = subprocess.Popen(
+            shlex.split(command), stdin=self.slave, stdout=self.slave, stderr=self.slave, start_new_session=True,
+            env={**os.environ, "PS1": "prompt> ", "HISTFILE": "", "LC_ALL": "C"}, preexec_fn=take_terminal)
+        if command == SHELL:
+            self.type("", "prompt> ")
+
+    def close(self) -> None:
+        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+            with contextlib.suppress(ProcessLookupError):
+                if os.getsid(pid) == self.leader.pid:
+                    os.kill(pid, signal.SIGKILL)
+        self.leader.wait()
+        os.close(self.fd)
+        os.close(self.slave)
+
+    def shows(self, text: str) -> bool:
+        if select.select([self.fd], [], [], 0)[0]:
+            self.screen += os.read(self.fd, 65536)
+        return text.encode() in self.screen
+
+    def type(self, keys: str, answer: str) -> None:
+        self.screen = b""
+        os.write(self.fd, keys.encode())
+        eventually(lambda: self.shows(answer), f"{answer!r} after {keys!r}")
+
+
+class Jobs(ClusterCase):
+    def terminal(self, command: str = SHELL) -> Terminal:
+        terminal = Terminal(command)
+        self.addCleanup(terminal.close)
+        return terminal
+
+    def locked(self, command: str, suffix: str = "") -> str:
+        words = [LOCKER_CLI, "--node", self.cluster.addresses(), "run", self.key + suffix, "--ttl", "50s", "--"]
+        return f"{shlex.join(words)} {command}"
+
+    def assert_ctrl_c_ends_it(self, terminal: Terminal) -> None:
+        terminal.type(CTRL_C, "prompt> ")
+        terminal.type("echo status $?\n", "status 130\r\n")
+        with self.cluster[1].client() as client:
+            self.assertIsNone(client.cmd("READ", self.key, "QUORUM"))
+
+    def assert_is_one_job(self, line: str) -> None:
+        terminal = self.terminal()
+        terminal.type(line + "\n", "running\r\n")
+        terminal.type("one\n", "got one")
+        terminal.type(CTRL_Z, "Stopped")
+        terminal.type("fg\n", "sys.stdin")
+        terminal.type("two\n", "got two")
+        self.assert_ctrl_c_ends_it(terminal)
+
+    def test_alone(self) -> None:
+        self.assert_is_one_job(self.locked(ECHO))
+
+    def test_in_a_script(self) -> None:
+        """Danger: Ctrl-Z freezes the terminal, and Ctrl-C lets the next step run."""
+        self.assert_is_one_job(shlex.join(["bash", "-c", self.locked(ECHO) + "; true"]))
+
+    def test_in_a_pipeline(self) -> None:
+        self.assert_is_one_job(self.locked(ECHO) + " | cat")
+
+    def test_under_two_locks(self) -> None:
+        """Danger: the command never gets the terminal, and the outer lock is extended for ever."""
+        self.assert_is_one_job(self.locked(self.locked(ECHO, "inner")))
+
+    def test_only_a_grandchild_stops_for_input(self) -> None:
+        """timeout(1) ignores SIGTTIN."""
+        self.assert_is_one_job(self.locked(f"timeout --foreground 100 {ECHO}"))
+
+    def test_ctrl_c_ends_the_script_of_a_command_that_reads_nothing(self) -> None:
+        terminal = self.terminal()
+        terminal.type(shlex.join(["bash", "-c", self.locked(SLEEP) + "; true"]) + "\n", "running\r\n")
+        self.assert_ctrl_c_ends_it(terminal)
+
+    def test_in_the_background(self) -> None:
+        terminal = self.terminal()
+        terminal.type(f"set -b; {self.locked(ECHO)} &\n", "Stopped")
+        terminal.type("fg\n", "sys.stdin")
+        terminal.type("one\n", "got one")
+        self.assert_ctrl_c_ends_it(terminal)
+
+    def test_ctrl_z_without_a_shell(self) -> None:
+        """As under `ssh -t`. Danger: the job stops, and nobody can resume it."""
+        terminal = self.terminal(self.locked(ECHO))
+        terminal.type("one\n", "got one")
+        terminal.type(CTRL_Z, "^Z")
+        terminal.type("two\n", "got two")
+        terminal.type("\x04", "")
+        self.assertEqual(terminal.leader.wait(30), 0)
+
+
+if __name__ == "__main__":
+    main()
