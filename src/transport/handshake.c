@@ -7,9 +7,11 @@
 
 #include "base/check.h"
 
-/* Refusals travel as sentences; the one that stops a node is known by its form. */
+/* Refusals travel as sentences; those that stop a node are known by their form. */
 #define SEEN_FORMAT "node %u was active in this cluster before"
 #define OLD_FORMAT  "the state file of node %u is an old copy"
+/* A dialer refuses by its next hello, which may reach a later life: so this one names the life. */
+#define REPLACED_FORMAT "another process has run as node %u since this one (%016llx) began"
 /* After the version, in the reason of a yes. Earlier releases leave that empty, and do not read it.
  */
 #define FOLLOWS "max-lease may be raised"
@@ -215,11 +217,12 @@ int handshake_check(const struct identity *self, const struct hello *h, uint8_t 
 			": start it without --new-cluster (then it asks the others what it "
 			"has forgotten), or give it a new id",
 			h->node);
-	if (was_replaced(self, h))
+	/* The first release acts only on the refusal of an old file, so it gets that one first. */
+	if (was_replaced(self, h) && (handshake_follows(h) || !has_old_file(self, h)))
 		return refuse(why, why_bytes,
-			"another process has run as node %u since this one began: end one of the "
-			"two for good, and restart this one if it is to stay",
-			h->node);
+			REPLACED_FORMAT
+			": end one of the two for good, and restart this one if it is to stay",
+			h->node, (unsigned long long)h->inc);
 	/* In any role: a node becomes a master without another hello. */
 	if (has_old_file(self, h))
 		return refuse(why, why_bytes,
@@ -319,7 +322,11 @@ static bool refused_as(const struct identity *self, const struct hello *h, const
 
 bool handshake_fatal(const struct identity *self, const struct hello *h)
 {
-	char form[sizeof SEEN_FORMAT + 8];
+	char form[sizeof h->reason];
+	(void)snprintf(
+		form, sizeof form, REPLACED_FORMAT, self->node, (unsigned long long)self->inc);
+	if (refused_as(self, h, form))
+		return true;
 	(void)snprintf(form, sizeof form, SEEN_FORMAT, self->node);
 	return self->first_boot && is_master(self, h->node) && refused_as(self, h, form);
 }

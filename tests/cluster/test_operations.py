@@ -85,8 +85,8 @@ class Identity(TestCase):
             finally:
                 successor.kill()
                 old.resume()
-            eventually(lambda: "another process has run as node 2" in old.log(), "it is refused", 20)
-            old.terminate()
+            self.assertEqual(old.wait_exit(), 1)
+            self.assertIn("stopping: another process has run as node 2", old.log())
             old.start()
             cluster.wait_active()
 

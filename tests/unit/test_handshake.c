@@ -446,6 +446,24 @@ static void test_handshake_refuses_a_master_that_was_replaced(void **state)
 	assert_non_null(strstr(why, "another process has run as node 2"));
 }
 
+/* Danger: it goes on to a peer that has never met it, and votes there. */
+static void test_handshake_stops_only_the_life_that_was_replaced(void **state)
+{
+	struct hello no;
+	link_for_a_while(them.inc);
+	link_for_a_while(them.inc + 1);
+	them.after_inc = them.inc - 1;
+	for (int is_new = 0; is_new <= 1; is_new++) {
+		them.follows = is_new;
+		handshake_offer(&them, 0, 1, &hello);
+		assert_int_equal(check(), -EPROTO);
+		handshake_refusal(&us, 1, why, &no);
+		assert_true(is_new ? handshake_fatal(&them, &no) : handshake_outdated(&them, &no));
+	}
+	them.inc += 2;
+	assert_false(handshake_fatal(&them, &no));
+}
+
 static void test_handshake_only_that_refusal_is_fatal(void **state)
 {
 	hello.first_boot = true;
@@ -512,6 +530,7 @@ int main(void)
 		cmocka_unit_test_setup(test_handshake_tells_the_old_copy_of_a_replica, setup),
 		cmocka_unit_test_setup(test_handshake_two_nodes_of_one_id, setup),
 		cmocka_unit_test_setup(test_handshake_refuses_a_master_that_was_replaced, setup),
+		cmocka_unit_test_setup(test_handshake_stops_only_the_life_that_was_replaced, setup),
 		cmocka_unit_test_setup(test_handshake_only_that_refusal_is_fatal, setup),
 	};
 	return cmocka_run_group_tests_name("handshake", tests, NULL, NULL);
