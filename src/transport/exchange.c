@@ -55,6 +55,12 @@ void exchange_end(struct peering *p, struct conn *c)
 		target_dial_next(p, target_of(p, c->node), c->link);
 }
 
+void exchange_repeat(struct peering *p, struct conn *c)
+{
+	drop(c);
+	target_of(p, c->node)->dials[c->link].state = DIAL_IDLE;
+}
+
 /* ---- TLS ---- */
 
 /* In `allow` the next dial is plain: the other node may be of an earlier release, or not have the

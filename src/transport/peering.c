@@ -254,16 +254,17 @@ static bool connected(struct peering *p, struct conn *c, struct target *t)
 static void greet(struct peering *p, struct conn *c, const struct target *t)
 {
 	struct hello h;
+	bool probes = t->dials[c->link].probes;
 	c->refusing = t->refusal[0] != '\0';
 	if (c->refusing)
 		handshake_refusal(p->self, peering_mclk(p), t->refusal, &h);
 	else
 		handshake_offer(p->self, c->link, peering_mclk(p), &h);
-	if (t->tells && !t->behind)
+	if (probes || (t->tells && !t->behind))
 		h.config = (struct membership){0}; /* no link is wanted */
 	/* The first configuration every node has from its own options, which may name the others by
 	 * addresses of their own: there only a move is told. */
-	if (t->tells && !p->self->moved && p->self->config.epoch == 1)
+	if (probes || (t->tells && !p->self->moved && p->self->config.epoch == 1))
 		h.peer_addr[0] = '\0';
 	exchange_offer(c, &h);
 }
@@ -285,6 +286,35 @@ static void take_told(struct peering *p, struct conn *c, struct target *t)
 	t->plain = plain;
 	if (newer)
 		p->hooks.learn(p->hooks.arg, &theirs);
+}
+
+/* The answer of a member that this node has to dial. */
+static void take_answer(struct peering *p, struct conn *c, struct target *t)
+{
+	char why[200] = "";
+	bool good = handshake_check(
+			    p->self, &c->theirs, c->node, exchange_proven(c), why, sizeof why) == 0;
+	if (good && handshake_asks(&c->theirs)) {
+		(void)snprintf(why, sizeof why, "node %u knows no configuration", c->theirs.node);
+		good = false;
+	}
+	struct dial *d = &t->dials[c->link];
+	bool was_probe = d->probes;
+	d->probes = c->theirs.node != c->node;
+	if (was_probe && d->probes) {
+		peering_complain(p, c->addr, why);
+		exchange_end(p, c);
+	} else if (was_probe) {
+		exchange_repeat(p, c);
+	} else if (!good) {
+		/* It let us in and need not know: the next dial tells it. */
+		(void)snprintf(t->refusal, sizeof t->refusal, "%s", why);
+		peering_complain(p, c->addr, why);
+		d->backoff_ms = BACKOFF_MIN_MS;
+		exchange_end(p, c);
+	} else {
+		hand_over(p, c);
+	}
 }
 
 static void work_out(struct peering *p, struct conn *c)
@@ -312,26 +342,10 @@ static void work_out(struct peering *p, struct conn *c)
 		take_refusal(p, c);
 		return;
 	}
-	if (t->tells) {
+	if (t->tells)
 		take_told(p, c, t);
-		return;
-	}
-	char why[200] = "";
-	bool good = handshake_check(
-			    p->self, &c->theirs, c->node, exchange_proven(c), why, sizeof why) == 0;
-	if (good && handshake_asks(&c->theirs)) {
-		(void)snprintf(why, sizeof why, "node %u knows no configuration", c->theirs.node);
-		good = false;
-	}
-	if (!good) {
-		/* It let us in and need not know: the next dial tells it. */
-		(void)snprintf(t->refusal, sizeof t->refusal, "%s", why);
-		peering_complain(p, c->addr, why);
-		t->dials[c->link].backoff_ms = BACKOFF_MIN_MS;
-		exchange_end(p, c);
-		return;
-	}
-	hand_over(p, c);
+	else
+		take_answer(p, c, t);
 }
 
 /* A stranger, perhaps: what it says counts for nothing, and it learns no more than it has to. */

@@ -54,6 +54,9 @@ struct dial {
 	uint32_t backoff_ms;
 	unsigned tries; /* a name may have several addresses: each failure leads to the next */
 	uint64_t inc;   /* DIAL_UP: who is at the other end */
+	/* Another node has answered. It would drop its good link for each new one, so hellos ask
+	 * for no link until the right node answers. */
+	bool probes;
 };
 
 /* A member that we dial. */
@@ -126,6 +129,8 @@ bool exchange_push(struct peering *p, struct conn *c);
 bool exchange_pull(struct peering *p, struct conn *c);
 /* Close it; what was dialled is dialled again later. */
 void exchange_end(struct peering *p, struct conn *c);
+/* Close a dial, and repeat it at once at the same address. */
+void exchange_repeat(struct peering *p, struct conn *c);
 
 /* ---- targets.c ---- */
 struct target *target_of(struct peering *p, uint8_t node);

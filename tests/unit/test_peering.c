@@ -466,6 +466,32 @@ static void only_the_member_that_is_behind_is_told_the_configuration(void **stat
 	assert_int_equal(tell(3), 0);
 }
 
+/* Node 1 is dialled, and @id answers. True if the hello has asked for a link. */
+static bool is_asked_for_a_link(uint8_t id)
+{
+	struct hello h = hello_of(id), got = {0};
+	struct other o = accept_one();
+	uint8_t byte = 0;
+	assert_true(greet(&o, &h, &got));
+	for (int i = 0; i < PATIENCE && sock_peek(o.fd, &byte, 1) == -EAGAIN; i++)
+		turn();
+	part(&o);
+	target_of(w.peering, 1)->dials[0].next_at = 0;
+	return !got.refused && !handshake_asks(&got);
+}
+
+/* Danger: each dial replaces the good link of the node that has the address now. */
+static void another_node_at_the_address_is_asked_for_one_link_only(void **state)
+{
+	assert_true(is_asked_for_a_link(3));
+	for (int i = 0; i < 4; i++)
+		assert_false(is_asked_for_a_link(3));
+	assert_false(is_asked_for_a_link(1));
+	assert_int_equal(w.links, 0);
+	assert_true(is_asked_for_a_link(1));
+	assert_int_equal(w.links, 1);
+}
+
 static bool is_let_in(const struct hello *h)
 {
 	struct hello got;
@@ -574,6 +600,7 @@ int main(void)
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(absent_master_is_dialled_once_in_an_attempt_time),
+		TEST(another_node_at_the_address_is_asked_for_one_link_only),
 		TEST(hello_of_a_dead_twin_replaces_nobody),
 		TEST(late_end_of_a_connection_ends_no_later_one),
 		TEST(an_old_node_is_dialled_without_tls_until_its_link_ends),
