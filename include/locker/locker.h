@@ -154,8 +154,9 @@ struct locker_client;
 /* Zero stands for the default everywhere. */
 struct locker_client_options {
 	const char *nodes; /* "HOST:PORT,[v6]:PORT,..."; tried in this order. Without a port it is
-			    * 7401. A name is looked up at its first use and after each failure to
-			    * connect, by a thread that lives as long as that takes */
+			    * 7401. A name is looked up for new connections, after failures, and
+			    * when the first lock is taken, by a thread that lives as long as that
+			    * takes. Meanwhile the client uses the addresses that it knows */
 	const char *client_name;    /* shown to operators, printable; default "liblocker"; "": none,
 				     * and they see the address */
 	const char *value_prefix;   /* in front of the 128 random bits that make the value of each

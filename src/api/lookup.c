@@ -1,6 +1,7 @@
 #include "api/lookup.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <signal.h>
@@ -79,7 +80,7 @@ int lookup_start(const char *host, const char *port, int wake_fd, struct lookup 
 	l->done = l->error == 0;
 	int r = 0;
 	if (!l->done && wake_fd >= 0) {
-		l->wake_fd = dup(wake_fd);
+		l->wake_fd = fcntl(wake_fd, F_DUPFD_CLOEXEC, 0);
 		r = l->wake_fd < 0 ? -errno : 0;
 	}
 	if (!l->done && r == 0) {

@@ -258,6 +258,7 @@ static int try_address(struct conn *conn, const struct addrinfo *a)
 	if (epoll_ctl(conn->client->epoll_fd, EPOLL_CTL_ADD, conn->fd, &want) < 0)
 		return -errno;
 	conn->wants_write = true;
+	conn->peer_has_left = false;
 	conn->state = CONN_CONNECTING;
 	return 0;
 }
@@ -329,8 +330,8 @@ static void note_failure(struct conn *conn, enum locker_outcome failure, const c
 		conn->failure == LOCKER_REFUSED)
 		conn->failure = failure;
 	conn->failures++;
-	conn->next = NULL;
 	node_look_up_again(conn->client, &conn->client->nodes[conn->node]);
+	conn->next = NULL;
 	if (conn->lane != LANE_PULSE)
 		conn->node = (conn->node + 1) % conn->client->n_nodes;
 }
@@ -352,6 +353,8 @@ static int look_up_and_try(struct conn *conn)
 						 .ai_addrlen = conn->peer.bytes});
 	}
 	if (!conn->next) {
+		if (conn->state != CONN_LOOKING_UP)
+			node_refresh(c, &c->nodes[conn->node]);
 		int r = node_look_up(c, &c->nodes[conn->node]);
 		if (r == -EINPROGRESS) {
 			conn->state = CONN_LOOKING_UP;

@@ -77,6 +77,7 @@ struct node {
 	struct threads *threads; /* NULL: it has not told of any */
 	struct addrinfo *found;  /* NULL: not known yet */
 	struct lookup *lookup;   /* under way */
+	int64_t fresh_until_ns;  /* a later dial starts another look-up */
 	size_t n_hosts;          /* nodes behind the name; 0: not known yet */
 	struct endpoint start;   /* a dial begins here, if the name still has this address */
 	struct endpoint watched; /* pings go to the address of this waiter; none without waiters */
@@ -298,12 +299,13 @@ struct conn {
 	enum locker_outcome failure; /* of the tries since the last success */
 	int fd;
 	enum lane lane;
-	bool hurried;    /* this node has less time to greet than usual ... */
-	bool cut_short;  /* ... and one has not done it in that time */
-	bool retired;    /* takes no new requests */
-	bool greeted;    /* CONN_GREETING: and has yet to tell of its threads */
-	bool direct;     /* to one thread of the node, beside an ordinary one */
-	unsigned thread; /* which serves it */
+	bool hurried;       /* this node has less time to greet than usual ... */
+	bool cut_short;     /* ... and one has not done it in that time */
+	bool retired;       /* takes no new requests */
+	bool greeted;       /* CONN_GREETING: and has yet to tell of its threads */
+	bool direct;        /* to one thread of the node, beside an ordinary one */
+	unsigned thread;    /* which serves it */
+	bool peer_has_left; /* the name has lost the address that is being dialled */
 	bool wants_write;
 	struct tls *tls;      /* NULL: none, or not yet */
 	bool tls_wants_write; /* before it can read on */
@@ -462,6 +464,12 @@ void pulse_fire(struct locker_client *c, struct timer *t);
 int node_look_up(struct locker_client *c, struct node *node);
 /* The node may have moved. Until the answer is here, its old addresses are used. */
 void node_look_up_again(struct locker_client *c, struct node *node);
+/* The same for a dial that begins, unless the last look-up is recent. */
+void node_refresh(struct locker_client *c, struct node *node);
+/* If a look-up is done. A name that has no address now keeps the one that it had. */
+void node_take_addresses(const struct locker_client *c, struct node *node);
+/* Looks up the names that are not known yet: the name server may fail together with a node. */
+void client_look_up_spares(struct locker_client *c);
 /* Nothing is under way. */
 bool node_is_looked_up(const struct node *node);
 void node_forget(struct node *node);

@@ -512,6 +512,7 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 		l->granted_ns = c->now_ns;
 		atomic_store(&l->token, reply->token);
 		promised(l, r, reply->valid_ms);
+		client_look_up_spares(c);
 	} else {
 		r->context = l->value_is_given ? NULL : r;
 		orphan_done(c, r, reply);

@@ -5,14 +5,17 @@
 #include "api/lookup.h"
 #include "client/internal.h"
 
-static int look_up(struct node *node, int wake_fd)
+enum { FRESH_MS = 1000 }; /* dials share one look-up for so long */
+
+static int look_up(const struct locker_client *c, struct node *node)
 {
 	char copy[ADDRESS_MAX_BYTES], *host, *port;
 
 	memcpy(copy, node->address, sizeof copy);
 	if (!address_split(copy, &host, &port))
 		return -EHOSTUNREACH;
-	int r = lookup_start(host, port, wake_fd, &node->lookup);
+	node->fresh_until_ns = c->now_ns + FRESH_MS * NS_PER_MS;
+	int r = lookup_start(host, port, c->wake_fd, &node->lookup);
 	return r == -EAGAIN ? -ENOMEM : r;
 }
 
@@ -43,15 +46,22 @@ bool conn_is_at(const struct conn *conn, const struct node *node, const struct e
 	       (node->n_hosts < 2 || endpoint_eq(&conn->peer, at));
 }
 
-/* Falls back to the first address. */
-static struct addrinfo *find_address(const struct node *node, struct endpoint wanted)
+static struct addrinfo *find_in(struct addrinfo *list, struct endpoint wanted)
 {
-	for (struct addrinfo *a = node->found; a; a = a->ai_next) {
+	for (struct addrinfo *a = list; a; a = a->ai_next) {
 		struct endpoint e = endpoint_of(a);
 		if (endpoint_eq(&e, &wanted))
 			return a;
 	}
-	return node->found;
+	return NULL;
+}
+
+/* Falls back to the first address. */
+static struct addrinfo *find_address(const struct node *node, struct endpoint wanted)
+{
+	struct addrinfo *a = find_in(node->found, wanted);
+
+	return a ? a : node->found;
 }
 
 struct addrinfo *node_first_address(const struct node *node)
@@ -102,41 +112,63 @@ size_t client_count_hosts(const struct locker_client *c)
 	return n;
 }
 
-/* A connection has yet to try some of the present addresses. */
-static bool is_being_dialled(const struct locker_client *c, const struct node *node)
+static bool contains(struct addrinfo *list, const struct addrinfo *others)
 {
-	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
-		const struct conn *conn = container_of(l, const struct conn, link);
-		if (&c->nodes[conn->node] == node && conn->next)
-			return true;
-	}
-	return false;
+	while (others && find_in(list, endpoint_of(others)))
+		others = others->ai_next;
+	return !others;
 }
 
-/* If a look-up is done. A name that has no address now keeps the one that it had. */
-static void take_addresses(const struct locker_client *c, struct node *node)
+static bool dials_by_name(const struct conn *conn)
+{
+	return conn->next || (conn->state >= CONN_CONNECTING && conn->state < CONN_READY &&
+				     !conn->direct && conn->lane != LANE_PULSE);
+}
+
+/* The name has other addresses now. The dial tries each of them after its present one. */
+static void redirect(struct conn *conn, const struct node *node)
+{
+	struct addrinfo *at = find_in(node->found, conn->peer);
+
+	conn->peer_has_left = !at;
+	conn->first = at ? at : node_first_address(node);
+	conn->next = at ? node_next_address(node, at) : conn->first;
+	if (conn->next == at)
+		conn->next = NULL;
+}
+
+void node_take_addresses(const struct locker_client *c, struct node *node)
 {
 	struct addrinfo *found = NULL;
 
-	if (!node->lookup || !lookup_is_done(node->lookup) || is_being_dialled(c, node))
+	if (!node->lookup || !lookup_is_done(node->lookup))
 		return;
 	int r = lookup_take(node->lookup, &found);
 	node->lookup = NULL;
 	if (r != 0)
 		return;
+	if (contains(found, node->found) && contains(node->found, found)) {
+		freeaddrinfo(found);
+		return;
+	}
 	if (node->found)
 		freeaddrinfo(node->found);
 	node->found = found;
 	node->n_hosts = count_hosts(node);
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (&c->nodes[conn->node] == node && dials_by_name(conn))
+			redirect(conn, node);
+	}
 }
 
 int node_look_up(struct locker_client *c, struct node *node)
 {
-	int r = node->found || node->lookup ? 0 : look_up(node, c->wake_fd);
+	int r = node->found || node->lookup ? 0 : look_up(c, node);
 
 	if (r < 0)
 		return r;
-	take_addresses(c, node);
+	node_take_addresses(c, node);
 	if (node->found)
 		return 0;
 	return node->lookup ? -EINPROGRESS : -ENOENT;
@@ -146,9 +178,23 @@ void node_look_up_again(struct locker_client *c, struct node *node)
 {
 	if (!node->found)
 		return;
-	take_addresses(c, node);
+	node_take_addresses(c, node);
 	if (!node->lookup)
-		(void)look_up(node, c->wake_fd);
+		(void)look_up(c, node);
+}
+
+void node_refresh(struct locker_client *c, struct node *node)
+{
+	node_take_addresses(c, node);
+	if (!node->lookup && c->now_ns >= node->fresh_until_ns)
+		(void)look_up(c, node);
+}
+
+void client_look_up_spares(struct locker_client *c)
+{
+	for (size_t i = 0; i < c->n_nodes; i++)
+		if (!c->nodes[i].found && !c->nodes[i].lookup)
+			(void)look_up(c, &c->nodes[i]);
 }
 
 void node_forget(struct node *node)

@@ -203,6 +203,19 @@ static void encode_queued(struct conn *conn)
 	}
 }
 
+static bool is_due_to_dial(struct conn *conn)
+{
+	struct node *node = &conn->client->nodes[conn->node];
+
+	if (conn->state == CONN_LOOKING_UP)
+		return node_is_looked_up(node);
+	if (conn->state != CONN_CONNECTING)
+		return conn->state == CONN_NEW;
+	/* The address of a machine that is gone may stay silent for longer than a lease. */
+	node_take_addresses(conn->client, node);
+	return conn->peer_has_left;
+}
+
 void conn_flush(struct conn *conn)
 {
 	bool is_passing = conn->lane == LANE_HEDGE || conn->lane == LANE_REPEAT;
@@ -211,8 +224,7 @@ void conn_flush(struct conn *conn)
 		conn_end(conn);
 		return;
 	}
-	if (conn->state == CONN_NEW || (conn->state == CONN_LOOKING_UP &&
-					       node_is_looked_up(&conn->client->nodes[conn->node])))
+	if (is_due_to_dial(conn))
 		conn_connect(conn);
 	if (conn->state != CONN_GREETING && conn->state != CONN_READY)
 		return;

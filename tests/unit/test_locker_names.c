@@ -36,8 +36,17 @@ static int setup(void **state)
 	return 0;
 }
 
+static void wait_for_the_name_server(void)
+{
+	for (size_t k = 0; k < world.client->n_nodes; k++)
+		for (unsigned i = 0; i < 10000 && !node_is_looked_up(&world.client->nodes[k]); i++)
+			(void)usleep(1000);
+}
+
 static int teardown(void **state)
 {
+	names_answer(); /* an open question would take the answer of the next test */
+	wait_for_the_name_server();
 	world_close(&world);
 	return 0;
 }
@@ -75,14 +84,14 @@ static void test_names_hold_up_nothing(void **state)
 	/* This returns, while nobody has answered yet. */
 	world_pass(&world, 1000);
 	answer_at(1);
-	/* The answer is of use when it comes, and is not asked for again. */
+	/* The answer is of use when it comes, and no dial waits for another one. */
 	names_answer();
+	wait_for_the_name_server();
 	world_settle(&world);
 	fake_refuse(&world.nodes[1]);
 	world_settle(&world);
 	submit();
 	answer_at(0);
-	assert_int_equal(names_asked, 1);
 }
 
 static void test_names_that_are_none(void **state)
@@ -119,12 +128,6 @@ static void use_one_name(void)
 	names_answer();
 	submit();
 	answer_at(0);
-}
-
-static void wait_for_the_name_server(void)
-{
-	for (unsigned i = 0; i < 10000 && !node_is_looked_up(&world.client->nodes[0]); i++)
-		(void)usleep(1000);
 }
 
 /* Danger: a rolling update gives each node another address, and the client loses all its locks. */
@@ -453,21 +456,64 @@ static unsigned count_redials_of_a_release(void)
 	return redials;
 }
 
-/* Danger: a balancer leads the dial to a machine that is off, and the lease ends meanwhile. Or the
- * client never stops dialling anew, and cannot reach a far node. */
-static void test_one_address_is_dialled_anew_while_tcp_gets_no_answer(void **state)
+/* The kernel drops a SYN while the backlog is full. Returns the socket that fills it. */
+static int switch_off(struct fake_node *node)
 {
-	struct fake_node *node = &world.nodes[0];
 	struct sockaddr at;
 	socklen_t bytes = sizeof at;
 	int filler = socket(AF_INET, SOCK_STREAM, 0);
 
-	use_one_name();
 	node->silent = node->crowded = true;
-	/* The kernel drops a SYN while the backlog is full. */
 	assert_int_equal(listen(node->listen_fd, 0), 0);
 	assert_int_equal(getsockname(node->listen_fd, &at, &bytes), 0);
 	assert_int_equal(connect(filler, &at, bytes), 0);
+	return filler;
+}
+
+/* Danger: after a rolling update the leases end while the client waits at the old addresses. */
+static void test_a_dial_leaves_an_address_that_the_name_has_lost(void **state)
+{
+	use_one_name();
+	world_pass(&world, 1000);
+	int filler = switch_off(&world.nodes[0]);
+	submit_on_key((struct locker_command){.verb = LOCKER_RELEASE});
+	names_port = world.nodes[1].port;
+	names_answer();
+	wait_for_the_name_server();
+	world_answer(&world, world_expect(&world, 1, "RELEASE k v"), RELEASED);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	close(filler);
+}
+
+/* Danger: the name server dies with the first node, and the holder knows no other address. */
+static void test_a_holder_knows_its_spare_node(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text("k"), .ttl_ms = 900};
+	struct locker_lock *lock = NULL;
+	char nodes[64];
+
+	(void)snprintf(nodes, sizeof nodes, "127.0.0.1:%d,spare.example:%d", world.nodes[0].port,
+		world.nodes[1].port);
+	replace_client(nodes);
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k"), GRANT("7", "899"));
+	world_settle(&world);
+	names_answer();
+	wait_for_the_name_server();
+	names_none = true;
+	fake_refuse(&world.nodes[0]);
+	locker_lock_free(lock);
+	world_answer(&world, world_expect_start(&world, 1, "RELEASE k"), RELEASED);
+	world_settle(&world);
+}
+
+/* Danger: a balancer leads the dial to a machine that is off, and the lease ends meanwhile. Or the
+ * client never stops dialling anew, and cannot reach a far node. */
+static void test_one_address_is_dialled_anew_while_tcp_gets_no_answer(void **state)
+{
+	use_one_name();
+	int filler = switch_off(&world.nodes[0]);
 	assert_int_equal(count_redials_of_a_release(), 2);
 	close(filler);
 }
@@ -505,6 +551,8 @@ int main(void)
 		TEST(test_an_address_counts_once),
 		TEST(test_one_address_is_dialled_anew_while_tcp_gets_no_answer),
 		TEST(test_one_address_keeps_its_time_to_greet),
+		TEST(test_a_dial_leaves_an_address_that_the_name_has_lost),
+		TEST(test_a_holder_knows_its_spare_node),
 		/* Last: its thread may take the answer to the next test's question. */
 		TEST(test_names_outlive_their_client),
 	};
