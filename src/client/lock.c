@@ -330,6 +330,9 @@ static void promised(struct locker_lock *l, const struct request *r, int64_t val
 	store_until(l, &r->sent_at, valid_ms * NS_PER_MS);
 	l->until_ns = l->client->now_ns + lock_left_ns(l, &l->client->now);
 	l->extend_ns = l->until_ns - 2 * ttl_ns / 3;
+	/* A long first lease must not hide that the lock was broken. */
+	if (l->at_least_ms > 0 && l->extend_ns > l->client->now_ns + ttl_ns / 3)
+		l->extend_ns = l->client->now_ns + ttl_ns / 3;
 	/* Locks of one lease come due together, and are extended by one write. */
 	l->extend_ns -= l->extend_ns % (ttl_ns / BATCHES_PER_LEASE);
 	l->warned = false;

@@ -446,8 +446,11 @@ static void acquire_for(int64_t at_least_ms, const char *text, const char *grant
 static void test_lock_held_at_least_is_left_to_its_end(void **state)
 {
 	acquire_for(5000, "LOCK k v 5000", GRANT("7", "4990"));
-	/* The lease is long enough; extensions are as long as usual. */
-	world_pass(&world, 4000);
+	/* The lease is long enough, but only an extension finds out that the lock was broken. */
+	world_pass(&world, 300);
+	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
+	world_settle(&world);
+	assert_int_equal(locker_lock_remaining_ms(lock), 4690);
 	world_expect_nothing(&world);
 	heard.calls = 0;
 	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
