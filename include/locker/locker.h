@@ -543,7 +543,8 @@ LOCKER_API uint64_t locker_election_token(struct locker_election *election);
 
 /* Who leads, as the node in use tells (@observe), which may be late: LOCKER_OK and the name in
  * ret->value, the term in ret->token; LOCKER_NONE: nobody; LOCKER_UNKNOWN: not known yet, or
- * @observe was not asked for; LOCKER_REFUSED: the node is of a version that cannot be followed.
+ * @observe was not asked for; LOCKER_REFUSED: the node is of a version that cannot be followed,
+ * or refuses this user.
  * Terms only grow, also from one node to the next. */
 LOCKER_API enum locker_outcome locker_election_leader(
 	struct locker_election *election, struct locker_reply *ret);

@@ -9,7 +9,9 @@ enum {
 	PAUSE_MS = 250, /* after a failure */
 	SILENCE_MS =
 		5000, /* of a node that has no copy to report from: then another one is asked */
-	OLD_NODES_MS = 60000,
+	/* A refusal may pass, as in a change of password, or last, as at an old node. */
+	REFUSED_MIN_MS = 1000,
+	REFUSED_MAX_MS = 60000,
 	THOROUGH_MS = 2000, /* between two questions to a majority */
 };
 
@@ -103,6 +105,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	if (news->state == NEWS_LOST && f->node == SILENT && f->silent_attempt == r->attempts)
 		return;
 	f->node = IN_TOUCH;
+	f->refused_ms = REFUSED_MIN_MS;
 	look_later(f);
 	if (news->state == NEWS_LOST) {
 		f->silent_attempt = r->attempts;
@@ -158,24 +161,29 @@ static void majority_replied(
 	}
 	if (reply->outcome == LOCKER_OK)
 		is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
+	int64_t end_ms = reply->outcome == LOCKER_OK ? reply->remaining_ms + PAUSE_MS : PAUSE_MS;
+	int64_t most_ms = f->thorough ? THOROUGH_MS : SILENCE_MS;
 	if (f->node != BEHIND)
 		look_later(f);
 	else /* It hears of the end only once it has heard of the holder. */
-		look_in(f, reply->outcome == LOCKER_OK ? reply->remaining_ms + PAUSE_MS : PAUSE_MS);
+		look_in(f, end_ms < most_ms ? end_ms : most_ms);
 }
 
 /* No node can be followed now. */
 static void watch_over(struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct follower *f = r->context;
-	bool is_old = reply->outcome == LOCKER_REFUSED;
+	bool refused = reply->outcome == LOCKER_REFUSED;
 
 	f->watch = NULL;
 	f->silent_attempt = 0;
-	if (is_old && f->state != LOCKER_REFUSED)
+	if (refused && f->state != LOCKER_REFUSED)
 		set_state(f, LOCKER_REFUSED, (struct bytes){0});
 	report_trouble(f, reply);
-	look_in(f, is_old ? OLD_NODES_MS : PAUSE_MS);
+	look_in(f, refused ? f->refused_ms : PAUSE_MS);
+	if (refused)
+		f->refused_ms =
+			f->refused_ms < REFUSED_MAX_MS / 2 ? 2 * f->refused_ms : REFUSED_MAX_MS;
 }
 
 static void look(struct locker_client *c, struct timer *t)
@@ -203,6 +211,7 @@ static void look(struct locker_client *c, struct timer *t)
 int follower_init(struct follower *f)
 {
 	f->state = LOCKER_UNKNOWN;
+	f->refused_ms = REFUSED_MIN_MS;
 	f->look.fire = look;
 	return timer_reserve(&f->client->timers);
 }

@@ -23,6 +23,7 @@ struct follower {
 	bool in_trouble;
 	size_t silent_nodes;     /* that have said, one after another, that they have no copy */
 	unsigned silent_attempt; /* of watch, when the last of them did; 0: none */
+	int64_t refused_ms;      /* the pause after the next refusal */
 	struct timer look;
 	enum locker_outcome state; /* LOCKER_OK: held, LOCKER_NONE; else why it is not known */
 	uint64_t token;            /* of the latest holder that was reported */

@@ -263,11 +263,41 @@ static void test_observer_misuse(void **state)
 	assert_int_equal(locker_client_free(world.client), LOCKER_USAGE);
 }
 
+/* Danger: the node misses the release too, and a long lease is reported until its end. */
+static void test_observer_goes_on_asking_while_its_node_is_behind(void **state)
+{
+	follow(0, IS_FREE);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"),
+		"%3\r\n$5\r\nvalue\r\n$3\r\nyou\r\n$5\r\ntoken\r\n:9\r\n"
+		"$12\r\nremaining-ms\r\n:40000\r\n");
+	world_settle(&world);
+	world_pass(&world, 2000);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), "_\r\n");
+	world_settle(&world);
+	assert_seen(2, LOCKER_NONE, "");
+}
+
+/* Danger: a password is changed, and the observer is blind for a minute. */
+static void test_observer_asks_again_after_a_refusal(void **state)
+{
+	for (int64_t pause_ms = 1000; pause_ms <= 4000; pause_ms *= 2) {
+		world_answer(&world, world_expect(&world, 0, "OBSERVE k"), "-NOPERM no\r\n");
+		world_settle(&world);
+		world_pass(&world, pause_ms - 1);
+		world_expect_nothing(&world);
+		world_pass(&world, 1);
+	}
+	follow(0, GRANTED("you", "9"));
+	assert_seen(2, LOCKER_OK, "you");
+}
+
 int main(void)
 {
 #define WORLD(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		WORLD(test_observer_reports_each_change),
+		WORLD(test_observer_goes_on_asking_while_its_node_is_behind),
+		WORLD(test_observer_asks_again_after_a_refusal),
 		WORLD(test_observer_asks_a_majority_before_it_says_nobody),
 		WORLD(test_observer_asks_a_majority_now_and_then),
 		WORLD(test_observer_finds_a_holder_again_that_its_node_had_lost),
