@@ -13,6 +13,7 @@ struct credentials {
 	char *user;
 	char *password; /* NULL: read it from the file each time */
 	char *password_file;
+	const char *unreadable; /* why a pipe gave no password; it is not opened again */
 };
 
 static bool is_word(const char *text)
@@ -95,8 +96,10 @@ static bool keep_what_is_no_file(struct credentials *k)
 	char read[SECRET_MAX_BYTES + 1];
 	struct stat st;
 
-	if (!k->password_file || stat(k->password_file, &st) < 0 || S_ISREG(st.st_mode) ||
-		read_password(k->password_file, read))
+	if (!k->password_file || stat(k->password_file, &st) < 0 || S_ISREG(st.st_mode))
+		return true;
+	k->unreadable = read_password(k->password_file, read);
+	if (k->unreadable)
 		return true;
 	k->password = strdup(read);
 	explicit_bzero(read, sizeof read);
@@ -132,7 +135,7 @@ const char *credentials_greet(const struct credentials *k, const char *name, str
 	size_t n = 2;
 
 	if (k && !k->password) {
-		why = read_password(k->password_file, read);
+		why = k->unreadable ? k->unreadable : read_password(k->password_file, read);
 		password = read;
 	}
 	if (why)

@@ -212,11 +212,28 @@ static void test_secure_refuses_what_makes_no_sense(void **state)
 	assert_int_equal(locker_client_secure(world.client, &again), LOCKER_USAGE);
 }
 
+/* Danger: the greeting opens a named pipe again, and the whole client hangs there. */
+static void test_secure_reads_a_pipe_without_a_password_once(void **state)
+{
+	int fds[2];
+	char path[32];
+	assert_int_equal(pipe(fds), 0);
+	close(fds[1]);
+	(void)snprintf(path, sizeof path, "/dev/fd/%d", fds[0]);
+	const struct locker_security from_pipe = {.password_file = path};
+	assert_int_equal(locker_client_secure(world.client, &from_pipe), LOCKER_OK);
+	close(fds[0]);
+	submit(LOCKER_READ);
+	assert_int_equal(world_await(&world, &heard), LOCKER_REFUSED);
+	assert_non_null(strstr(heard.reply.message, "first line is empty"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(test_secure_greets_with_user_and_password),
+		TEST(test_secure_reads_a_pipe_without_a_password_once),
 		TEST(test_secure_reads_the_file_each_time),
 		TEST(test_secure_keeps_what_a_pipe_said),
 		TEST(test_secure_goes_on_where_one_node_refuses),
