@@ -58,6 +58,6 @@ void borrow_fire(struct locker_client *c, struct timer *t)
 		(void)conn_lend_to_update(c, update);
 	struct conn *lender = stalled ? conn_find_lender(c) : NULL;
 	if (lender)
-		(void)request_probe(lender, probe_answered);
+		(void)request_probe(lender, VERB_REACH, probe_answered);
 	timer_set(&c->timers, t, c->now_ns + BORROW_MS * NS_PER_MS);
 }

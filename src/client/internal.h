@@ -231,8 +231,8 @@ struct request *request_raw(
  * LOCKER_NONE if its version does not tell. */
 struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
 	request_fn done, void *context);
-/* VERB_REACH on this very connection, which is its context. */
-struct request *request_probe(struct conn *conn, request_fn done);
+/* The same on this very connection, which is its context. */
+struct request *request_probe(struct conn *conn, enum locker_verb verb, request_fn done);
 /* Ask the next node too, and go on listening to the first: that may hang, or all may be slow.
  * The first clear answer ends @r, which is an EXTEND. */
 void request_hedge(struct locker_client *c, struct request *r);

@@ -110,6 +110,18 @@ static void pulse_felt(struct locker_client *c, struct request *r, const struct 
 	pulse_begin(c, node);
 }
 
+/* A balancer may lead the connection for pings to another node. So a connection on which no answer
+ * is due gets a ping of its own, whose timeout ends it. */
+static void ping_behind_balancer(struct locker_client *c, const struct node *node)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (waits_at(c, conn, node) && conn->standing && list_empty(&conn->sent) &&
+			list_empty(&conn->queued))
+			(void)request_probe(conn, VERB_PING, NULL);
+	}
+}
+
 void pulse_fire(struct locker_client *c, struct timer *t)
 {
 	struct node *node = container_of(t, struct node, pulse);
@@ -120,6 +132,8 @@ void pulse_fire(struct locker_client *c, struct timer *t)
 		return;
 	}
 	watch(c, node, waiting);
+	if (c->n_nodes == 1)
+		ping_behind_balancer(c, node);
 	node->pinged = request_pulse(c, VERB_PING, node, pulse_felt, NULL) != NULL;
 	if (!node->pinged)
 		pulse_begin(c, node);

@@ -161,10 +161,10 @@ struct request *request_pulse(struct locker_client *c, enum locker_verb verb, st
 	return submit(c, &like);
 }
 
-struct request *request_probe(struct conn *conn, request_fn done)
+struct request *request_probe(struct conn *conn, enum locker_verb verb, request_fn done)
 {
 	struct locker_client *c = conn->client;
-	struct request like = question_to(c, VERB_REACH, &c->nodes[conn->node], done, conn);
+	struct request like = question_to(c, verb, &c->nodes[conn->node], done, conn);
 
 	like.conn = conn;
 	return submit(c, &like);

@@ -92,6 +92,8 @@ static void note(struct fake_node *n, int fd, const struct resp_request *request
 
 static ssize_t fake_recv(struct fake_node *n, size_t i, uint8_t *room, size_t bytes)
 {
+	if (n->hung_fd != 0 && n->conns[i].fd == n->hung_fd)
+		return -EAGAIN;
 	if (n->conns[i].tls) {
 		int r = n->conns[i].greeted ? 0 : tls_handshake(n->conns[i].tls);
 		n->conns[i].greeted = r == 0;

@@ -19,6 +19,7 @@ struct fake_node {
 	const char *shardinfo;   /* raw; NULL: a node that does not know it */
 	bool crowded;            /* accepts no new connection, and serves the old ones */
 	bool silent;             /* reads nothing */
+	int hung_fd;             /* reads nothing of this connection; 0: none */
 	struct tls_context *tls; /* NULL: speaks none */
 	struct {
 		int fd;

@@ -526,12 +526,31 @@ static void test_one_address_keeps_its_time_to_greet(void **state)
 	assert_int_equal(count_redials_of_a_release(), 0);
 }
 
+/* Danger: a balancer leads the pings to a healthy node, and the waiter's node hangs. */
+static void test_one_address_gets_pings_on_the_connection_of_the_waiters(void **state)
+{
+	use_one_name();
+	submit_on_key(
+		(struct locker_command){.verb = LOCKER_LOCK, .ttl_ms = 900, .wait_ms = 60000});
+	struct fake_command *wait = world_expect_start(&world, 0, "LOCK k");
+	world_answer(&world, wait, QUEUED("1"));
+	world_settle(&world);
+	for (int i = 0; i < 4; i++)
+		world_feel_pulse(&world);
+	world_expect_nothing(&world);
+	world.nodes[0].hung_fd = wait->fd;
+	for (int i = 0; i < 3; i++)
+		world_feel_pulse(&world);
+	assert_int_not_equal(world_expect_start(&world, 0, "LOCK k")->fd, wait->fd);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_names_are_waited_for),
+		TEST(test_one_address_gets_pings_on_the_connection_of_the_waiters),
 		TEST(test_names_hold_up_nothing),
 		TEST(test_names_that_are_none),
 		TEST(test_names_are_looked_up_again_after_a_failure),
