@@ -95,9 +95,11 @@ static void acquire(struct holder *h)
 }
 
 /* What is asked for is too much for every node, or makes no sense to any. */
-static bool is_hopeless(enum locker_outcome outcome)
+static bool is_hopeless(enum locker_outcome outcome, const char *message)
 {
-	return outcome == LOCKER_LIMIT || outcome == LOCKER_REFUSED || outcome == LOCKER_USAGE;
+	if (outcome == LOCKER_LIMIT)
+		return !strstr(message, "retry later");
+	return outcome == LOCKER_REFUSED || outcome == LOCKER_USAGE;
 }
 
 static void take_reply(struct holder *h, enum locker_outcome outcome, const char *message)
@@ -122,7 +124,7 @@ static void take_reply(struct holder *h, enum locker_outcome outcome, const char
 	(void)snprintf(h->why, sizeof h->why, "%s%s%s", named ? locker_outcome_word(outcome) : "",
 		named && *message ? " " : "",
 		*message ? message : locker_outcome_sentence(outcome));
-	if (wait_left_ms(h) > 0 && !is_hopeless(outcome))
+	if (wait_left_ms(h) > 0 && !is_hopeless(outcome, message))
 		pause_for(h, PAUSE_MS + random() % PAUSE_MS);
 	else
 		h->state = HOLDER_REFUSED;

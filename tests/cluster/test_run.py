@@ -680,6 +680,16 @@ class Failures(Runs, TestCase):
             others[0].close()
             self.assertRun(self.end(process), 0)
 
+    def test_a_full_table_is_waited_for(self) -> None:
+        with Cluster(1, max_leases=16) as self.cluster, self.cluster[1].client() as client:
+            for i in range(40):
+                client.cmd("LOCK", f"other{i}", "v", 50000)
+            process = self.spawn("elect", "k", "--", "true")
+            self.assertIn(b"still waiting: LIMIT", process.stderr.readline())
+            for i in range(40):
+                client.cmd("RELEASE", f"other{i}", "v")
+            self.assertRun(self.end(process), 0)
+
     def test_why_a_minority_grants_nothing(self):
         self.cluster_of(3)
         self.cluster[2].kill()
