@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -43,20 +44,39 @@ struct hold {
 	int signal_fd, alarm_fd;
 	sigset_t mask_before;
 	char why_shown[sizeof((struct holder *)0)->why];
+	char unsaid[PIPE_BUF];
 };
 
 static const int forwarded[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGTSTP};
 
-static void say(const struct hold *h, const char *what, const char *why)
+static void write_unsaid(struct hold *h)
 {
-	fputs("locker: ", stderr);
-	plain_string(stderr, bytes_str(h->wish->lock.key));
-	fprintf(stderr, ": %s", what);
-	if (*why) {
-		fputs(": ", stderr);
-		plain_string(stderr, bytes_str(why));
-	}
-	fputc('\n', stderr);
+	fputs(h->unsaid, stderr);
+	h->unsaid[0] = '\0';
+}
+
+/* The client's thread extends the lock while a write blocks. So if stderr is full, the last line
+ * waits until the lock is given back. */
+static void say_of(struct hold *h, const char *subject, const char *what, const char *why)
+{
+	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+	FILE *line = fmemopen(h->unsaid, sizeof h->unsaid - 1, "w");
+
+	if (!line)
+		return;
+	fputs("locker: ", line);
+	plain_string(line, bytes_str(subject));
+	fprintf(line, ": %s%s", what, *why ? ": " : "");
+	plain_string(line, bytes_str(why));
+	fputc('\n', line);
+	(void)fclose(line);
+	if (poll(&room, 1, 0) != 0)
+		write_unsaid(h);
+}
+
+static void say(struct hold *h, const char *what, const char *why)
+{
+	say_of(h, h->wish->lock.key, what, why);
 }
 
 /* ---- the environment of the command ---- */
@@ -231,7 +251,6 @@ static void tell_guard(struct hold *h)
 	child_run_until(&h->child, h->told.since, h->told.valid_ns - h->margin_ns);
 }
 
-/* Once that is done: nobody may be reading what is said, and then it takes as long as they like. */
 static void lose(struct hold *h)
 {
 	if (!h->lost)
@@ -300,9 +319,8 @@ static int finish(struct hold *h)
 
 	if (err) {
 		holder_forget_at_least(&h->holder);
-		fputs("locker: ", stderr);
-		plain_string(stderr, bytes_str(h->wish->argv[0]));
-		fprintf(stderr, ": %s\n", err == ENOENT ? "command not found" : strerror(err));
+		say_of(h, h->wish->argv[0], err == ENOENT ? "command not found" : strerror(err),
+			"");
 	}
 	if (h->child.guard_errno != 0) {
 		say(h, "cannot start a new guard; the command is killed",
@@ -391,10 +409,12 @@ int hold_run(const struct hold_wish *w, bool *ret_again)
 	}
 	if (r < 0) {
 		say(&h, "not acquired", strerror(-r));
+		write_unsaid(&h);
 		return STATUS_NOT_ACQUIRED;
 	}
 	int status = serve(&h);
 	holder_end(&h.holder);
+	write_unsaid(&h);
 	unblock_all(&h);
 	close(h.signal_fd);
 	close(h.alarm_fd);

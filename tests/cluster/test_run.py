@@ -19,7 +19,7 @@ import time
 import unittest
 
 import refuse
-from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, RespError, TestCase, background, eventually,
+from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, RespError, TestCase, as_map, background, eventually,
                      free_address, main, put_away)
 from patience import Late
 
@@ -125,6 +125,16 @@ class Runs:
         """(exit status, stdout, stderr)"""
         out, err = process.communicate(timeout=timeout)
         return process.returncode, out, err
+
+    def full_pipe(self) -> tuple[int, int]:
+        theirs, ours = os.pipe()
+        self.addCleanup(os.close, theirs)
+        os.set_blocking(ours, False)
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                os.write(ours, b"x" * 4096)
+        os.set_blocking(ours, True)
+        return theirs, ours
 
     def run_under(self, *words, **more):
         return self.end(self.spawn("run", *words, **more))
@@ -363,13 +373,7 @@ class Contention(Runs, ClusterCase):
     def test_nobody_reads_what_it_says(self):
         """Its stderr is full when the lock is lost: the command is stopped all the same."""
         diary = Diary(self)
-        theirs, ours = os.pipe()
-        self.addCleanup(os.close, theirs)
-        os.set_blocking(ours, False)
-        with contextlib.suppress(BlockingIOError):
-            while True:
-                os.write(ours, b"x" * 4096)
-        os.set_blocking(ours, True)
+        theirs, ours = self.full_pipe()
         process = self.spawn("run", self.key, "--ttl", "6s", "--value", "v", "--",
                              *diary.command(60, "stay"), stderr=ours)
         os.close(ours)
@@ -380,6 +384,20 @@ class Contention(Runs, ClusterCase):
         os.read(theirs, 1 << 20)
         process.wait(60)
         self.assertEqual(process.returncode, LOST)
+
+    def test_a_full_stderr_keeps_no_lock(self) -> None:
+        """Danger: the program waits in a write, while its client extends the lock for no command."""
+        theirs, ours = self.full_pipe()
+        with self.cluster[1].client(timeout=60) as client:
+            self.assertGranted(client.cmd("LOCK", self.key, "first", 50000))
+            process = self.spawn("run", self.key, "--wait", "60s", "--", "/nosuch", stderr=ours)
+            os.close(ours)
+            eventually(lambda: as_map(client.cmd("SUMMARY"))[b"waiters"], "it waits")
+            client.cmd("RELEASE", self.key, "first")
+            self.assertGranted(client.cmd("LOCK", self.key, "third", 1000, "WAIT", 20000))
+        with open(theirs, "rb", closefd=False) as said:
+            self.assertTrue(said.read().endswith(b"locker: /nosuch: command not found\n"))
+        self.assertEqual(process.wait(60), NOT_FOUND)
 
     def test_stderr_is_closed(self):
         """The signal for that is no reason to end before the command, nor to hide why."""
