@@ -178,6 +178,16 @@ static int split_options(char **ret, int n, char **words)
 	return kept;
 }
 
+/* Help ends with status 0, which a script takes for a lock. So behind the key of such a command -h
+ * is an ordinary word. @before: the command and its words so far. */
+static bool asks_for_help(char **before, int n, const char *word)
+{
+	bool locks = n >= 2 && (strcmp(before[0], "lock") == 0 || strcmp(before[0], "run") == 0 ||
+				       strcmp(before[0], "elect") == 0);
+
+	return strcmp(word, "--help") == 0 || (strcmp(word, "-h") == 0 && !locks);
+}
+
 /* Take the options of all commands out of words[0..*n), up to a "--". 0, or -1 with a sentence
  * about one that is wrong. words[*n] is NULL, before and after. */
 static int take_options(struct options *o, int *n, char **words, char *why, size_t why_bytes)
@@ -198,7 +208,7 @@ static int take_options(struct options *o, int *n, char **words, char *why, size
 				words[kept++] = words[i++];
 		} else if (strcmp(words[i], "--json") == 0) {
 			o->json = true;
-		} else if (strcmp(words[i], "--help") == 0 || strcmp(words[i], "-h") == 0) {
+		} else if (asks_for_help(words, kept, words[i])) {
 			o->help = true;
 		} else if (strcmp(words[i], "--version") == 0) {
 			o->version = true;

@@ -224,7 +224,7 @@ class Statuses(Runs, ClusterCase):
     def test_wrong_usage(self):
         k = self.key
         for words in (["run"], ["run", k], ["run", k, "--"], ["run", "--", "true"],
-                      ["run", k, "true"], ["run", "", "--", "true"],
+                      ["run", k, "true"], ["run", k, "df", "-h"], ["run", "", "--", "true"],
                       ["run", "k" * 513, "--", "true"], ["run", k, "--ttl", "--", "true"],
                       ["run", k, "--ttl", "soon", "--", "true"],
                       ["--timeout", "soon", "run", k, "--", "true"],
