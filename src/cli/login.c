@@ -1,5 +1,6 @@
 #include "login.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -179,28 +180,47 @@ void login_by_number(struct locker_client *client)
 	s->server_name = host + (host[0] == '[');
 }
 
+static struct {
+	int fd;
+	struct termios before;
+} muted;
+
+static void unmute_and_die(int number)
+{
+	(void)tcsetattr(muted.fd, TCSAFLUSH, &muted.before);
+	(void)signal(number, SIG_DFL);
+	(void)raise(number);
+}
+
+static bool read_muted(FILE *tty, const char *prompt, char *ret, size_t bytes)
+{
+	struct termios quiet = muted.before;
+
+	muted.fd = fileno(tty);
+	sighandler_t on_interrupt = signal(SIGINT, SIG_IGN);
+	if (on_interrupt != SIG_IGN)
+		(void)signal(SIGINT, unmute_and_die);
+	quiet.c_lflag &= ~(tcflag_t)ECHO;
+	(void)tcsetattr(muted.fd, TCSAFLUSH, &quiet);
+	(void)fputs(prompt, tty);
+	(void)fflush(tty);
+	bool ok = read_line(tty, ret, bytes);
+	(void)fputs("\n", tty);
+	(void)tcsetattr(muted.fd, TCSAFLUSH, &muted.before);
+	(void)signal(SIGINT, on_interrupt);
+	return ok;
+}
+
 bool secret_ask(const char *prompt, bool piped, char *ret, size_t bytes)
 {
 	FILE *tty = piped && !isatty(STDIN_FILENO) ? NULL : fopen("/dev/tty", "r+e");
-	FILE *from = tty;
-	struct termios before, quiet;
-	bool silent = tty && tcgetattr(fileno(tty), &before) == 0;
 
-	if (!from)
-		from = stdin;
-	if (silent) {
-		quiet = before;
-		quiet.c_lflag &= ~(tcflag_t)ECHO;
-		(void)tcsetattr(fileno(tty), TCSAFLUSH, &quiet);
-		(void)fputs(prompt, tty);
-		(void)fflush(tty);
+	if (!tty) {
+		(void)setvbuf(stdin, NULL, _IONBF, 0); /* what follows the line is for others */
+		return read_line(stdin, ret, bytes);
 	}
-	bool ok = read_line(from, ret, bytes);
-	if (silent) {
-		(void)fputs("\n", tty);
-		(void)tcsetattr(fileno(tty), TCSAFLUSH, &before);
-	}
-	if (tty)
-		(void)fclose(tty);
+	bool ok = tcgetattr(fileno(tty), &muted.before) == 0 ? read_muted(tty, prompt, ret, bytes)
+							     : read_line(tty, ret, bytes);
+	(void)fclose(tty);
 	return ok;
 }

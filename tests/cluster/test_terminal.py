@@ -8,6 +8,7 @@ import shlex
 import signal
 import subprocess
 import sys
+import termios
 
 from harness import LOCKER_CLI, ClusterCase, eventually, main
 
@@ -121,6 +122,20 @@ class Jobs(ClusterCase):
         terminal.type("two\n", "got two")
         terminal.type("\x04", "")
         self.assertEqual(terminal.leader.wait(30), 0)
+
+    def test_ctrl_c_at_the_password_restores_the_echo(self) -> None:
+        terminal = self.terminal(shlex.join([LOCKER_CLI, "--askpass", "secret"]))
+        terminal.type("", "password: ")
+        self.assertFalse(termios.tcgetattr(terminal.fd)[3] & termios.ECHO)
+        terminal.type(CTRL_C, "")
+        self.assertEqual(terminal.leader.wait(30), -signal.SIGINT)
+        self.assertTrue(termios.tcgetattr(terminal.fd)[3] & termios.ECHO)
+
+    def test_a_password_without_a_terminal_takes_one_line(self) -> None:
+        """Danger: the command of `locker run` loses its input."""
+        done = subprocess.run(["sh", "-c", '"$0" --askpass secret >/dev/null; cat', LOCKER_CLI], check=True,
+                              input=b"password\nrest\n", capture_output=True, start_new_session=True, timeout=30)
+        self.assertEqual(done.stdout, b"rest\n")
 
 
 if __name__ == "__main__":
