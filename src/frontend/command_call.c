@@ -315,9 +315,9 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	unsigned shard = shard_of_hash(s, op->hash);
 	if (shard != s->cfg.index && mail_holds_up(s, conn, shard, rq->bytes))
 		return RUN_CROWDED;
-	if (client_is_ending(s, conn) && !may_start(rq, op))
-		return RUN_DONE;
 	bool waits = may_wait_long(op);
+	if ((client_is_ending(s, conn) || (waits && conn->link->unheard)) && !may_start(rq, op))
+		return RUN_DONE;
 	if (waits && !rq->inlined && mail_holds_up_wait(s, conn, shard, rq->bytes))
 		return RUN_CROWDED;
 	if (waits && !calls_available(rq->c, rq->c->calls_max / WAITS_SPARE))

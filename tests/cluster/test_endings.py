@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+import struct
 import time
 
 from harness import (
@@ -139,6 +140,44 @@ class Endings(TestCase):
                 client.send_raw(b"x" * size + b"\r\n")
                 self.assertEqual(client.read(), b"PONG")
                 self.assertIsInstance(client.read(), RespError)
+
+
+class Resets(TestCase):
+    """A node that stood still reads a reset together with the cause of a grant. Danger: the key is shut for a lease."""
+
+    def reset(self, client: Client) -> None:
+        client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        client.close()
+
+    def assert_free(self, client: Client) -> None:
+        time.sleep(0.2)
+        self.assertIsInstance(client.cmd("LOCK", "k", "living", 1000, "WAIT", 10000), list)
+
+    def test_with_the_request(self) -> None:
+        for io in "auto", "epoll":
+            with Cluster(1, io=io) as cluster, cluster[1].client(timeout=30) as living:
+                waiter = cluster[1].client()
+                waiter.cmd("PING")
+                time.sleep(0.1)  # the loop is asleep
+                cluster[1].pause()
+                waiter.send("LOCK", "k", "gone", 60000, "WAIT", 60000)
+                self.reset(waiter)
+                cluster[1].resume()
+                self.assert_free(living)
+
+    def test_with_the_votes(self) -> None:
+        for io in "auto", "epoll":
+            with Cluster(2, io=io) as cluster, cluster[1].client(timeout=30) as living:
+                waiter = cluster[1].client()
+                cluster[2].pause()
+                waiter.send("LOCK", "k", "gone", 60000, "WAIT", 60000)
+                time.sleep(0.05)
+                cluster[1].pause()
+                self.reset(waiter)
+                cluster[2].resume()
+                time.sleep(0.05)
+                cluster[1].resume()
+                self.assert_free(living)
 
 
 class Stops(TestCase):
