@@ -123,6 +123,7 @@ struct client_conn {
 	bool barrier;   /* an unfinished command holds up all others */
 	bool ending;    /* no more input comes: close once what was received is done and answered */
 	bool killed;    /* the node has ended its input */
+	bool gave_up;   /* it has closed long after a wait began, and has most likely exited */
 	bool feeding;   /* inside client_data() */
 	bool resumed;   /* its next input is what was kept */
 	uint8_t look;   /* enum look */

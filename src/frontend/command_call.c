@@ -281,7 +281,8 @@ static enum run op_start_async(
  * back, and what would wait is tried once. */
 static bool may_start(struct request *rq, struct op_request *op)
 {
-	if (op->kind == OP_LOCK && (rq->s->draining || rq->conn->link->unheard)) {
+	if (op->kind == OP_LOCK &&
+		(rq->s->draining || rq->conn->link->unheard || (op->wait && rq->conn->gave_up))) {
 		reply_ending(rq->s, rq->out);
 		return false;
 	}

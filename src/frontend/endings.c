@@ -50,7 +50,9 @@ static void op_end_wait(struct shard *s, const struct call *call)
 static void end_wait(struct shard *s, struct client_conn *conn, struct call *call)
 {
 	if (!call->setnodes && !conn->link->unheard) {
-		if (call->reply == REPLY_LOCK && client_gave_up(s, call))
+		bool gave_up = client_gave_up(s, call);
+		conn->gave_up |= gave_up;
+		if (call->reply == REPLY_LOCK && gave_up)
 			call_refuse_wait(s, call);
 		else
 			op_end_wait(s, call);

@@ -118,6 +118,17 @@ class Endings(TestCase):
             self.assertIn(b"token", as_map(client.read()))
             self.assertTrue(client.at_end())
 
+    def test_a_client_that_gave_up_gets_no_later_lock(self) -> None:
+        """Danger: the close ends the first wait, and so starts the second for nobody."""
+        with self.node.client() as client:
+            client.send("WAITFOR", "given-up", 60000)
+            client.send("LOCK", "given-up", "me", 60000, "WAIT", 60000)
+            with self.node.client() as ask:
+                eventually(lambda: as_map(ask.cmd("SUMMARY"))[b"waiters"], "it waits")
+            time.sleep(0.3)
+            client.sock.shutdown(socket.SHUT_WR)
+            self.assertEqual([getattr(client.read(), "word", None) for _ in range(2)], ["NOTREADY"] * 2)
+
     def test_killed_client_reads_all_answers(self):
         with self.node.client() as holder, self.node.client() as client, \
                 self.node.client() as killer:
