@@ -187,13 +187,14 @@ struct call {
 	};
 	uint8_t reply; /* enum reply_kind */
 	bool used, resp3, waits, part;
-	bool away;     /* client_conn.away counts it */
-	bool async;    /* LOCK WAIT ASYNC: a push instead of a slot */
-	bool look;     /* no reply: for op_look_first() */
-	bool setnodes; /* the control thread answers, not an engine */
-	bool ending;   /* endings.c has ended its wait */
-	bool lost;     /* OBSERVE: that was the last event */
-	bool of_lock;  /* the note is for --log-locks */
+	bool away;            /* client_conn.away counts it */
+	bool async;           /* LOCK WAIT ASYNC: a push instead of a slot */
+	bool look;            /* no reply: for op_look_first() */
+	bool setnodes;        /* the control thread answers, not an engine */
+	bool changes_members; /* ... and may take minutes */
+	bool ending;          /* endings.c has ended its wait */
+	bool lost;            /* OBSERVE: that was the last event */
+	bool of_lock;         /* the note is for --log-locks */
 };
 
 struct ahead {

@@ -49,6 +49,8 @@ static void op_end_wait(struct shard *s, const struct call *call)
  * under way is taken back. */
 static void end_wait(struct shard *s, struct client_conn *conn, struct call *call)
 {
+	if (call->setnodes && !call->changes_members && !s->draining)
+		return; /* the answer is on its way */
 	if (!call->setnodes && !conn->link->unheard) {
 		bool gave_up = client_gave_up(s, call);
 		conn->gave_up |= gave_up;

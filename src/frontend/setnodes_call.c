@@ -40,6 +40,7 @@ enum run setnodes_start(struct request *rq, const struct mail_setnodes *wanted)
 	if (call == NULL)
 		return run;
 	struct mail_setnodes *to = mailbox_put(s->mail, s->cfg.threads, MAIL_SETNODES, sizeof *to);
+	call->changes_members = !wanted->plan;
 	*to = *wanted;
 	to->tag = call_tag(s, call);
 	return run;

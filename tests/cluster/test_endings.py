@@ -129,6 +129,14 @@ class Endings(TestCase):
             client.sock.shutdown(socket.SHUT_WR)
             self.assertEqual([getattr(client.read(), "word", None) for _ in range(2)], ["NOTREADY"] * 2)
 
+    def test_half_closed_client_gets_its_plan(self) -> None:
+        with self.node.client() as client:
+            self.node.pause()
+            client.send("SETNODES", "PLAN", "MASTERS", 1, 2)
+            client.sock.shutdown(socket.SHUT_WR)
+            self.node.resume()
+            self.assertEqual(len(as_map(client.read())[b"steps"]), 1)
+
     def test_killed_client_reads_all_answers(self):
         with self.node.client() as holder, self.node.client() as client, \
                 self.node.client() as killer:
