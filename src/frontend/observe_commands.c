@@ -169,7 +169,9 @@ static bool observer_new(struct shard *s, struct client_conn *conn, uint32_t slo
 static bool fail_limit(struct request *rq)
 {
 	const struct clients *c = rq->c;
-	unsigned n = rq->argc - 1;
+	unsigned n = 0;
+	for (unsigned i = 1; i < rq->argc; i++)
+		n += observer_of(rq->conn, rq->argv[i]) == NULL;
 	if (rq->conn->observers + n > OBSERVERS_MAX)
 		resp_error(rq->out, "LIMIT %d observed keys on this connection; use another one",
 			OBSERVERS_MAX);

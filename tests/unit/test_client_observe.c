@@ -192,6 +192,8 @@ static void test_observers_are_limited(void **state)
 		turns(2);
 		expect_start(x, ">5");
 	}
+	say(x, "OBSERVE k0");
+	expect(x, "+OK\r\n");
 	say(x, "OBSERVE more");
 	expect(x, "-LIMIT 1024 observed keys on this connection; use another one\r\n");
 	w.next = (struct result){.outcome = OUT_LIMIT, .limit = "observers"};
