@@ -88,6 +88,7 @@ struct conn {
 	uint32_t generation;
 	uint8_t state;     /* enum conn_state */
 	uint8_t in_flight; /* requests that the backend has */
+	bool recv_ahead;   /* the kernel receives for this client until it is cancelled */
 	bool recv_armed, recv_armed_before, recv_cancelled, send_busy, cancelled;
 	bool input_over;     /* the other side has closed, or the connection broke */
 	bool input_unwanted; /* dropped as it comes */
@@ -127,6 +128,7 @@ struct io {
 	unsigned slots;
 	unsigned clients;  /* open, of max_links */
 	unsigned in_use;   /* slots not free */
+	bool backlog;      /* so much input is kept that no client is received ahead */
 	size_t kept_bytes; /* input of all links */
 	struct list free_slots;
 	struct list closing;  /* to be flushed, not yet looked at */

@@ -328,13 +328,28 @@ static bool submit_one(struct io *io, struct conn *c)
 	bool want = wants_receive(io, c);
 	if (want && !c->recv_armed)
 		return stream_receive(io, c);
-	if (!want && c->recv_armed)
+	if (c->recv_armed && (!want || (io->backlog && c->recv_ahead)))
 		return io->backend->stop_receiving(io, c);
 	return true;
 }
 
+/* A multishot receive takes megabytes before a cancel stops it. So they all end well before the
+ * thread's limit, and each client gets one buffer a loop. */
+static void watch_backlog(struct io *io)
+{
+	if (io->kept_bytes < KEPT_TOTAL_MAX_BYTES / 16)
+		io->backlog = false;
+	if (io->backlog || io->kept_bytes < KEPT_TOTAL_MAX_BYTES / 4)
+		return;
+	io->backlog = true;
+	for (unsigned i = 0; i < io->slots; i++)
+		if (io->conns[i].state == CONN_OPEN && io->conns[i].recv_ahead)
+			conn_todo(io, &io->conns[i]);
+}
+
 void links_submit(struct io *io)
 {
+	watch_backlog(io);
 	/* Peers first: their sends are on the path of every quorum. */
 	for (int kind = LINK_PEER; kind >= LINK_CLIENT; kind--) {
 		struct list *todo = &io->todo[kind];

@@ -67,8 +67,11 @@ static bool uring_receive(struct io *io, struct conn *c)
 	struct io_uring_sqe *sqe = ring_sqe(&io->ring);
 	if (sqe == NULL)
 		return false;
-	/* Length 0: older kernels refuse anything else with multishot. */
-	io_uring_prep_recv_multishot(sqe, c->fd, NULL, 0, 0);
+	c->recv_ahead = c->link.kind == LINK_CLIENT && !io->backlog;
+	if (c->link.kind == LINK_CLIENT && io->backlog)
+		io_uring_prep_recv(sqe, c->fd, NULL, CLIENT_BUFFER_BYTES, 0);
+	else /* Length 0: older kernels refuse anything else with multishot. */
+		io_uring_prep_recv_multishot(sqe, c->fd, NULL, 0, 0);
 	sqe->flags |= IOSQE_BUFFER_SELECT;
 	sqe->buf_group = (uint16_t)c->link.kind;
 	sqe->user_data = name_of(io, c, (enum operation)c->link.kind);

@@ -10,7 +10,7 @@ import sys
 import unittest
 
 import refuse
-from harness import LOCKERD, Cluster, RespError, TestCase, as_map, main
+from harness import LOCKERD, Client, Cluster, RespError, TestCase, as_map, background, encode, main
 
 REFUSE = os.path.join(os.path.dirname(os.path.realpath(__file__)), "refuse.py")
 FALLBACK = r"warn .*epoll in place of io_uring, so .*: "
@@ -94,6 +94,23 @@ class Choice(TestCase):
             self.assertRegex(node.log(), FALLBACK + ".*RLIMIT_MEMLOCK")
             self.take_and_release(node.cluster)
             node.cluster.close()
+
+
+class Backlog(TestCase):
+    def test_long_pipelines_wait_in_their_sockets(self) -> None:
+        """Danger: io_uring receives far ahead of the node, which closes healthy clients at 64 MiB."""
+        request = encode("GET", "k" * 10)
+        count = (1 << 20) // len(request)
+
+        def read(client: Client) -> int:
+            with client.sock.makefile("rb") as replies:
+                return replies.read(5 * count).count(b"$-1\r\n")
+        with Cluster(1) as cluster:
+            clients = [self.enterContext(cluster[1].client(timeout=120)) for _ in range(150)]
+            readers = [background(read, client) for client in clients]
+            for client in clients:
+                background(client.send_raw, request * count)
+            self.assertEqual([reader() for reader in readers], [count] * len(clients))
 
 
 if __name__ == "__main__":
