@@ -214,11 +214,14 @@ static void nothing(void *self)
 static uint64_t wait_ns(void *self)
 {
 	struct server *s = self;
+	s->spins = io_stats(atomic_load(&s->io))->spins;
 	return list_empty(&s->resting) ? UINT64_MAX : 0;
 }
 
 static bool may_sleep(void *self)
 {
+	struct server *s = self;
+	s->faults += s->spins != io_stats(atomic_load(&s->io))->spins;
 	return !has_mail(self);
 }
 

@@ -66,6 +66,7 @@ struct server {
 	_Atomic(struct io *) io;
 	struct list visitors, resting;
 	uint64_t collected_mclk;
+	uint64_t spins; /* when the loop last asked how long it may wait */
 	int err;
 	char why[256];
 };

@@ -181,6 +181,25 @@ static void test_io_spins_and_still_serves(void **state)
 	server_end(s);
 }
 
+/* Danger: timers are late by the spin, and output for which it has found room waits a second. The
+ * server counts such a sleep as a fault. */
+static void test_io_sleeps_by_no_wait_from_before_a_spin(void **state)
+{
+	struct server *s = server_prepare(ECHO);
+	s->cfg.spin_us = 20000;
+	server_start(s);
+	int fd = client_new(s);
+	const struct io_stats *stats = io_stats(atomic_load(&s->io));
+	for (int round = 0; round < 3 || stats->spins == 0; round++) {
+		assert_true(round < PATIENCE_S * 20);
+		pump(fd, 0, 10, SIZE_MAX);
+		(void)usleep(50000);
+	}
+	assert_int_equal(s->faults, 0);
+	(void)close(fd);
+	server_end(s);
+}
+
 /* The short send is made up, so that its length is known. */
 static void test_io_keeps_the_rest_of_a_short_send(void **state)
 {
@@ -626,6 +645,7 @@ static int run_all(const char *name)
 		cmocka_unit_test(test_io_serves_many_connections),
 		cmocka_unit_test(test_io_survives_a_storm_on_four_buffers),
 		cmocka_unit_test(test_io_spins_and_still_serves),
+		cmocka_unit_test(test_io_sleeps_by_no_wait_from_before_a_spin),
 		cmocka_unit_test(test_io_keeps_the_rest_of_a_short_send),
 		cmocka_unit_test(test_io_lets_the_handler_drop_a_slow_reader),
 		cmocka_unit_test(test_io_closes_a_link_whose_input_is_never_used),
