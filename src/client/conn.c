@@ -244,6 +244,7 @@ static void notice_silence(int fd, int64_t answer_ns)
 static int try_address(struct conn *conn, const struct addrinfo *a)
 {
 	struct epoll_event want = {.events = EPOLLOUT, .data.ptr = conn};
+	const struct linger reset = {.l_onoff = 1};
 	int on = 1;
 
 	close_socket(conn);
@@ -252,6 +253,9 @@ static int try_address(struct conn *conn, const struct addrinfo *a)
 	if (conn->fd < 0)
 		return -errno;
 	(void)!setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+	/* As reset_waits(), for a process that is killed. */
+	if (conn->lane == LANE_WAIT || conn->lane == LANE_LINE || conn->lane == LANE_RAW)
+		(void)!setsockopt(conn->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
 	notice_silence(conn->fd, conn->client->answer_ns);
 	if (connect(conn->fd, a->ai_addr, a->ai_addrlen) < 0 && errno != EINPROGRESS)
 		return -errno;

@@ -708,6 +708,21 @@ class Failures(Runs, TestCase):
                 client.cmd("RELEASE", f"other{i}", "v")
             self.assertRun(self.end(process), 0)
 
+    def test_a_waiter_is_killed_while_its_node_stands_still(self) -> None:
+        """Danger: the node takes the close for that of `nc -N`, and grants the lock to nobody."""
+        with Cluster(2) as self.cluster, self.cluster[1].client(timeout=30) as client:
+            self.cluster[2].pause()
+            process = self.spawn("run", "k", "--ttl", "50s", "--wait", "60s", "--", "true")
+            time.sleep(0.3)
+            self.cluster[1].pause()
+            process.kill()
+            process.wait()
+            self.cluster[2].resume()
+            time.sleep(0.05)
+            self.cluster[1].resume()
+            time.sleep(0.2)
+            self.assertIsInstance(client.cmd("LOCK", "k", "living", 1000, "WAIT", 10000), list)
+
     def test_why_a_minority_grants_nothing(self):
         self.cluster_of(3)
         self.cluster[2].kill()
