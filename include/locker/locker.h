@@ -304,7 +304,8 @@ struct locker_words {
 	size_t wait_at;  /* the argument that tells the node so: the client writes what is left of
 			  * wait_ms there, in milliseconds; 0: there is none */
 	bool same_node;  /* send it over the connection that answered the last command, or not at
-			  * all: for cursors, which belong to one node */
+			  * all: for cursors, which belong to one node. Only on a client whose asks
+			  * never overlap */
 };
 
 /* Later versions may add fields at the end. */
