@@ -323,6 +323,16 @@ static bool read_some(struct io *io, struct conn *c)
 	return true;
 }
 
+static void read_in_turns(struct io *io, const struct list *readable, bool once_each)
+{
+	const struct list *last = once_each ? readable->prev : NULL;
+	while (!list_empty(readable) && io->batch_n < BATCH_MAX) {
+		struct list *at = readable->next;
+		if (!read_some(io, container_of(at, struct conn, readable)) || at == last)
+			return;
+	}
+}
+
 /* As one that the kernel does by itself: it goes on until there is an error. */
 static void accept_some(struct io *io, unsigned i)
 {
@@ -350,12 +360,8 @@ static int epoll_collect(struct io *io)
 	for (unsigned i = 0; i < io->n_listeners; i++)
 		if ((p->accept_ready & io->accepts_armed & 1U << i) != 0)
 			accept_some(io, i);
-	for (int kind = LINK_PEER; kind >= LINK_CLIENT; kind--) {
-		struct list *readable = &p->readable[kind];
-		while (!list_empty(readable) && io->batch_n < BATCH_MAX)
-			if (!read_some(io, container_of(readable->next, struct conn, readable)))
-				break;
-	}
+	read_in_turns(io, &p->readable[LINK_PEER], false);
+	read_in_turns(io, &p->readable[LINK_CLIENT], io->backlog);
 	stat_set(&io->stats.enters, p->waits);
 	return 0;
 }
