@@ -105,7 +105,8 @@ LOCKER_API void locker_node_address(struct locker_node *node, char *ret, size_t 
 
 /* Read `acl-file`, secrets and certificates again, soon, on a thread of the node. What is wrong
  * with them is logged, and then all stays as it is. It concerns clients of the node's port only:
- * the program around the node has all rights. LOCKER_CLOSED: the node does not run. */
+ * the program around the node has all rights. LOCKER_CLOSED: the node does not run; one that is
+ * starting reads them once it does. */
 LOCKER_API enum locker_outcome locker_node_reload(struct locker_node *node);
 
 /* Tell it to stop, and do not wait for that: it ends what clients wait for, finishes what it was

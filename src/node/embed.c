@@ -106,7 +106,9 @@ static void *control_main(void *arg)
 		return NULL;
 	}
 	node->node = n;
-	atomic_store_explicit(&node->open, n, memory_order_release);
+	atomic_store(&node->open, n);
+	if (node->reload_wanted)
+		(void)locker_node_reload(node);
 	move_to(node, LIFE_RUNS, 0);
 	r = node_run(n);
 	atomic_store_explicit(&node->open, NULL, memory_order_release);
@@ -170,10 +172,12 @@ enum locker_outcome locker_node_start(struct locker_node *node, char *why, size_
 
 enum locker_outcome locker_node_reload(struct locker_node *node)
 {
-	struct node *n =
-		node == NULL ? NULL : atomic_load_explicit(&node->open, memory_order_acquire);
+	if (node == NULL)
+		return LOCKER_USAGE;
+	node->reload_wanted = true;
+	struct node *n = atomic_load(&node->open);
 	if (n == NULL)
-		return node == NULL ? LOCKER_USAGE : LOCKER_CLOSED;
+		return LOCKER_CLOSED;
 	atomic_store_explicit(&n->users.wanted, true, memory_order_release);
 	atomic_store_explicit(&n->peer_tls.wanted, true, memory_order_release);
 	if (n->door != NULL)

@@ -240,7 +240,8 @@ struct locker_node {
 	pthread_mutex_t lock;        /* over the rest */
 	pthread_cond_t moved;
 	enum life life;
-	_Atomic bool told; /* to stop; read without the lock, too */
+	_Atomic bool reload_wanted; /* it may be asked for while the node starts */
+	_Atomic bool told;          /* to stop; read without the lock, too */
 	bool stuck_said;
 	int result; /* of the start, then of the run: 0 or -errno */
 	struct node *node;

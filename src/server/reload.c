@@ -66,6 +66,8 @@ bool reload_files(struct locker_node *node)
 	if (first == NULL)
 		return false;
 	if (locker_node_reload(node) != LOCKER_OK)
-		log_warn("SIGHUP: %s is not read again: this node is starting or stopping", first);
+		log_warn("SIGHUP: %s is not read again before this node runs: it is starting or "
+			 "stopping",
+			first);
 	return true;
 }

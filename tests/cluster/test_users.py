@@ -347,6 +347,22 @@ class AnotherFile(Guarded):
             self.assertIsNotNone(ops.cmd("READ", "deploy:x"))
         cluster.close()
 
+    def test_sighup_while_the_node_starts(self) -> None:
+        """Danger: a user that was removed meanwhile stays, at this node alone."""
+        cluster = self.cluster()
+        node = cluster.add_node(start=False)
+        cluster[1].pause()
+        node.spawn()
+        eventually(lambda: "who the members are" in node.log(), "it has read the users")
+        cluster.write(OF_OPS)
+        node.send_signal(signal.SIGHUP)
+        eventually(lambda: "is starting" in node.log(), "it has the signal")
+        cluster[1].resume()
+        node.wait_ready()
+        with Client(node.address) as client:
+            eventually(lambda: "connections closed" in node.log(), "it reads them again")
+            self.assertEqual(client.cmd("AUTH", "kit", KIT).word, "WRONGPASS")
+
 
 class Log(Guarded):
     def test_who_did_what_and_no_secret(self):
