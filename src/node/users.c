@@ -2,6 +2,7 @@
  * said of ports that strangers can reach. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <strings.h>
 
 #include "base/check.h"
@@ -153,7 +154,10 @@ static void load(struct node *n)
 	struct users *u = &n->users;
 	struct acl *acl;
 	char why[384] = "";
-	if (acl_read(n->cfg.acl_file, &acl, why, sizeof why) != 0) {
+	struct stat st;
+	if (stat(n->cfg.acl_file, &st) == 0 && S_ISFIFO(st.st_mode)) /* it may block for ever */
+		(void)snprintf(why, sizeof why, "%.256s is no regular file", n->cfg.acl_file);
+	if (why[0] != '\0' || acl_read(n->cfg.acl_file, &acl, why, sizeof why) != 0) {
 		log_error("%s; the users stay as they were", why);
 		answer_first(n, u->n_askers, why);
 		return;

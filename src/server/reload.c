@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/log.h"
 
@@ -43,7 +44,11 @@ enum log_level reload_options(enum log_level level, bool *ret_any)
 	*ret_any = from.cfg->config_file[0] != '\0';
 	if (!*ret_any)
 		return level;
-	if (config_load(&now, from.argc, from.argv, why, sizeof why) != 0) {
+	struct stat st;
+	if (stat(from.cfg->config_file, &st) == 0 &&
+		S_ISFIFO(st.st_mode)) /* it may block for ever */
+		(void)snprintf(why, sizeof why, "%.256s is no regular file", from.cfg->config_file);
+	if (why[0] != '\0' || config_load(&now, from.argc, from.argv, why, sizeof why) != 0) {
 		log_error("SIGHUP: options stay as they are: %s", why);
 		return level;
 	}

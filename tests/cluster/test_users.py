@@ -363,6 +363,20 @@ class AnotherFile(Guarded):
             eventually(lambda: "connections closed" in node.log(), "it reads them again")
             self.assertEqual(client.cmd("AUTH", "kit", KIT).word, "WRONGPASS")
 
+    def test_pipes_are_not_read_again(self) -> None:
+        """Danger: the node waits for a writer. It then makes no links, or takes no signals."""
+        options = self.path + ".conf"
+        with open(options, "w", encoding="ascii") as file:
+            file.write("log-level info\n")
+        node = self.cluster(config=options)[1]
+        for path in self.path, options:
+            os.unlink(path)
+            os.mkfifo(path)
+        node.send_signal(signal.SIGHUP)
+        eventually(lambda: node.log().count("is no regular file") == 2, "both are refused")
+        with node.client("kit", KIT) as client:
+            self.assertEqual(client.cmd("PING"), b"PONG")
+
 
 class Log(Guarded):
     def test_who_did_what_and_no_secret(self):
