@@ -152,6 +152,18 @@ static bool argument_is_optional(const struct option *o)
 	return o->argument != NULL && o->argument[0] == '[';
 }
 
+/* The option that "--name" or "--name=value" names, or NULL. */
+static const struct option *find_flag(
+	const struct option *table, const char *arg, char ret_name[NAME_MAX_BYTES + 1])
+{
+	if (strncmp(arg, "--", 2) != 0)
+		return NULL;
+	size_t len = strcspn(arg + 2, "=");
+	(void)snprintf(ret_name, NAME_MAX_BYTES + 1, "%.*s",
+		(int)(len < NAME_MAX_BYTES ? len : NAME_MAX_BYTES), arg + 2);
+	return find(table, ret_name);
+}
+
 int options_args(const struct option *table, int argc, char *const *argv, void *into,
 	uint32_t *origins, char *why, size_t why_bytes)
 {
@@ -170,10 +182,7 @@ int options_args(const struct option *table, int argc, char *const *argv, void *
 			return not_an_option(&r, arg);
 		char name[NAME_MAX_BYTES + 1];
 		const char *equals = strchr(arg, '=');
-		size_t len = equals == NULL ? strlen(arg + 2) : (size_t)(equals - arg - 2);
-		(void)snprintf(name, sizeof name, "%.*s",
-			(int)(len < sizeof name ? len : sizeof name), arg + 2);
-		const struct option *o = find(table, name);
+		const struct option *o = find_flag(table, arg, name);
 		if (o == NULL)
 			return unknown(&r, name);
 		const char *value = equals == NULL ? "" : equals + 1;
@@ -181,7 +190,7 @@ int options_args(const struct option *table, int argc, char *const *argv, void *
 		bool alone =
 			argument_is_optional(o) && (last || strncmp(argv[i + 1], "--", 2) == 0);
 		if (o->argument != NULL && equals == NULL && !alone) {
-			if (last)
+			if (last || find_flag(table, argv[i + 1], name) != NULL)
 				return option_refuse(why, why_bytes, "--%s needs a value: --%s %s",
 					o->name, o->name, o->argument);
 			value = argv[++i];

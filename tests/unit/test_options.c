@@ -108,6 +108,7 @@ static void test_options_both_flag_forms(void **state)
 	assert_true(cfg.new_cluster);
 	assert_refused("--ephemeral=perhaps", "--ephemeral perhaps: is a switch");
 	assert_refused("--slots", "--slots needs a value: --slots N");
+	assert_refused("--log-locks --acl-file=u", "--log-locks needs a value");
 	assert_refused("slots 3", "options look like --name value");
 	assert_refused("\u2013slots 3", "write two hyphens");
 	assert_refused("--", "options look like --name value");
