@@ -54,9 +54,12 @@ enum log_level reload_options(enum log_level level, bool *ret_any)
 	}
 	find_changes(&now, changes, sizeof changes);
 	log_set_level(now.log_level);
-	log_info("SIGHUP: %s read again: log-level is %s%s%s", from.cfg->config_file,
-		log_level_name(now.log_level),
-		changes[0] == '\0' ? "; nothing else has changed" : "; needs a restart: ", changes);
+	if (changes[0] == '\0')
+		log_info("SIGHUP: %s read again: log-level is %s; nothing else has changed",
+			from.cfg->config_file, log_level_name(now.log_level));
+	else
+		log_warn("SIGHUP: %s read again: log-level is %s; needs a restart: %s",
+			from.cfg->config_file, log_level_name(now.log_level), changes);
 	return now.log_level;
 }
 

@@ -137,6 +137,13 @@ class Reload(ServiceCase):
             self.manager.await_word("RELOADING", "1")
             eventually(lambda: self.manager.said("READY") == ["1", "1"], "the end of it")
 
+    def test_a_quiet_log_names_what_needs_a_restart(self) -> None:
+        with Cluster(1, start=False) as cluster:
+            self.start(cluster, "max-clients 50\n")
+            self.write("max-clients 60\nlog-level warn\n")
+            cluster[1].send_signal(signal.SIGHUP)
+            eventually(lambda: "needs a restart: max-clients" in cluster[1].log(), "a line that tells")
+
     def test_a_file_that_is_wrong_changes_nothing(self):
         with Cluster(1, start=False) as cluster:
             self.start(cluster, "max-clients 50\n")
