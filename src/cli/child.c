@@ -213,8 +213,7 @@ int child_reap(struct child *c)
 
 int child_finish(struct child *c, int *ret_errno)
 {
-	c->interrupted = terminal_close(&c->terminal) && WIFSIGNALED(c->status) &&
-			 WTERMSIG(c->status) == SIGINT;
+	terminal_close(&c->terminal);
 	if (c->guard != 0) {
 		(void)kill(c->guard, SIGKILL);
 		(void)waitpid(c->guard, NULL, 0);

@@ -24,14 +24,13 @@ struct child {
 	pid_t pid;   /* and its process group */
 	pid_t guard; /* 0: it has died */
 	struct child_term term;
-	int guard_fd;     /* tells the guard until when */
-	int guard_errno;  /* why no new guard could be started; the group is killed then */
-	int failure_fd;   /* errno, when the command could not be run */
-	bool ended;       /* the command itself: status is known */
-	bool killed;      /* the whole group */
-	bool gone;        /* and all of its group */
-	int status;       /* as waitpid() */
-	bool interrupted; /* it died of SIGINT while it had the terminal; child_finish() sets it */
+	int guard_fd;    /* tells the guard until when */
+	int guard_errno; /* why no new guard could be started; the group is killed then */
+	int failure_fd;  /* errno, when the command could not be run */
+	bool ended;      /* the command itself: status is known */
+	bool killed;     /* the whole group */
+	bool gone;       /* and all of its group */
+	int status;      /* as waitpid() */
 	struct terminal terminal;
 };
 

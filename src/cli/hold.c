@@ -36,8 +36,7 @@ struct hold {
 	bool lost;
 	bool told_to_end; /* by a signal from outside */
 	bool ctrl_c;      /* the terminal has sent SIGINT to our group */
-	bool forwarded_sigint;
-	bool resumes; /* the command gets SIGCONT, once the lease is checked */
+	bool resumes;     /* the command gets SIGCONT, once the lease is checked */
 	int64_t margin_ns, grace_ns;
 	struct lease told; /* what the guard of the command knows */
 	struct instant stops_since;
@@ -190,7 +189,6 @@ static void take_signals(struct hold *h)
 		if (number == SIGCHLD || number == SIGCONT)
 			continue;
 		h->told_to_end |= ends;
-		h->forwarded_sigint |= number == SIGINT;
 		h->ctrl_c |= number == SIGINT && info.ssi_code == SI_KERNEL;
 		if (h->phase != PHASE_SEEKS)
 			child_signal(&h->child, number);
@@ -206,7 +204,7 @@ static void pass_on_ctrl_c(const struct hold *h)
 {
 	if (h->ctrl_c)
 		(void)raise(SIGINT);
-	else if (h->child.interrupted && !h->forwarded_sigint)
+	else if (h->child.terminal.ctrl_c)
 		(void)kill(0, SIGINT);
 }
 

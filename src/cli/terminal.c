@@ -2,11 +2,32 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "helper.h"
+
+enum { SAW_CTRL_C = 2 }; /* exit status of the sentinel */
+
+/* True if Ctrl-C was pressed meanwhile. The command passes it on if it is another `locker run`. */
+static bool await_end(pid_t group)
+{
+	sigset_t set;
+	siginfo_t info;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGRTMIN);
+	while (sigwaitinfo(&set, NULL) < 0)
+		;
+	sigemptyset(&set);
+	sigaddset(&set, SIGINT);
+	return sigtimedwait(&set, &info, &(struct timespec){0}) == SIGINT &&
+	       (info.si_code == SI_KERNEL || info.si_pid == group);
+}
 
 /* The kernel reports only the stops of our own children. A command like timeout(1) ignores SIGTTIN
  * while its child stops. The terminal signals the whole group, so the sentinel stops too. */
@@ -23,8 +44,7 @@ static _Noreturn void run_sentinel(pid_t parent, pid_t group)
 	if (setpgid(0, group) < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent)
 		_exit(1);
 	helper_detach("lock-tty", 0);
-	for (;;)
-		pause();
+	_exit(await_end(group) ? SAW_CTRL_C : 0);
 }
 
 void terminal_open(struct terminal *t, pid_t group)
@@ -44,10 +64,16 @@ void terminal_open(struct terminal *t, pid_t group)
 
 void terminal_end_sentinel(struct terminal *t)
 {
+	int status = 0;
+
 	if (t->sentinel == 0)
 		return;
-	(void)kill(t->sentinel, SIGKILL);
-	(void)waitpid(t->sentinel, NULL, 0);
+	(void)kill(t->sentinel, SIGRTMIN);
+	do
+		(void)kill(t->sentinel, SIGCONT);
+	while (waitpid(t->sentinel, &status, WUNTRACED) > 0 && WIFSTOPPED(status));
+	t->ctrl_c = WIFEXITED(status) && WEXITSTATUS(status) == SAW_CTRL_C &&
+		    tcgetpgrp(t->fd) == t->group;
 	t->sentinel = 0;
 }
 
@@ -56,14 +82,13 @@ static bool hand_over(const struct terminal *t, pid_t from, pid_t to)
 	return tcgetpgrp(t->fd) == from && tcsetpgrp(t->fd, to) == 0;
 }
 
-bool terminal_close(struct terminal *t)
+void terminal_close(struct terminal *t)
 {
 	if (t->fd < 0)
-		return false;
+		return;
 	terminal_end_sentinel(t);
-	bool had_it = hand_over(t, t->group, getpgrp());
+	(void)hand_over(t, t->group, getpgrp());
 	close(t->fd);
-	return had_it;
 }
 
 /* @target: this process, or 0 for its group. False if nothing stopped: the kernel drops these
@@ -87,6 +112,30 @@ void terminal_suspend(void)
 	(void)stop(getpid(), SIGTSTP);
 }
 
+/* 0 if it is not known. */
+static pid_t parent_of(pid_t pid)
+{
+	char path[32], stat[128] = "";
+
+	(void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return 0;
+	(void)!read(fd, stat, sizeof stat - 1);
+	close(fd);
+	const char *rest = strrchr(stat, ')'); /* "PID (NAME) STATE PARENT" */
+	return rest && strlen(rest) > 3 ? (pid_t)strtol(rest + 3, NULL, 10) : 0;
+}
+
+/* Our own group, or that of a command which another `locker run` of the same script has started. */
+static bool is_of_our_job(pid_t group)
+{
+	for (pid_t pid = group; pid > 0; pid = parent_of(pid))
+		if (getpgid(pid) == getpgrp())
+			return true;
+	return group == getpgrp();
+}
+
 bool terminal_follow_stop(const struct terminal *t, int number)
 {
 	if (t->fd < 0 || (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU))
@@ -100,7 +149,9 @@ bool terminal_follow_stop(const struct terminal *t, int number)
 		}
 		/* The script or pipeline around us has not seen this Ctrl-Z. */
 		(void)stop(0, SIGTSTP);
-	} else if (foreground != getpgrp() && foreground != t->group && !stop(0, number)) {
+	} else if (is_of_our_job(foreground) || foreground == t->group) {
+		(void)hand_over(t, foreground, t->group);
+	} else if (!stop(0, number)) {
 		/* The terminal is out of reach, and the command would only stop again. */
 		(void)raise(SIGSTOP);
 	}

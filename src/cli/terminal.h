@@ -11,13 +11,14 @@ struct terminal {
 	int fd;         /* -1: there is no terminal */
 	pid_t group;    /* of the command */
 	pid_t sentinel; /* our child in that group, or 0; stops when a member needs the terminal */
+	bool ctrl_c;    /* has reached that group and not ours; known once the sentinel has ended */
 };
 
 void terminal_open(struct terminal *t, pid_t group);
 /* Call it when the command has ended: the sentinel would keep the group alive. */
 void terminal_end_sentinel(struct terminal *t);
-/* Takes the terminal back. True if the command had it. */
-bool terminal_close(struct terminal *t);
+/* Takes the terminal back. */
+void terminal_close(struct terminal *t);
 
 /* Signal @number has stopped the command. Hands the terminal over if the command needs it and we
  * have it; else stops our job until the shell resumes it. True: the command has to be resumed. */

@@ -2,6 +2,7 @@
 """The program `locker` on a terminal: input, Ctrl-C and Ctrl-Z."""
 import contextlib
 import os
+import pathlib
 import pty
 import select
 import shlex
@@ -16,8 +17,8 @@ CTRL_C, CTRL_Z = "\x03", "\x1a"
 SHELL = "bash --norc --noprofile --noediting -i"
 # No shell as the command: one that is stopped in vfork() is not stopped to its parent.
 ECHO = shlex.join([sys.executable, "-c",
-                   "import signal, sys; signal.signal(2, signal.SIG_DFL); print('run' + 'ning', flush=True); "
-                   "[print('got', line, flush=True) for line in sys.stdin]"])
+                   "import os, signal, sys; signal.signal(2, signal.SIG_DFL); print('run' + 'ning', flush=True); "
+                   "[print(os.getpid(), 'got', line, flush=True) for line in sys.stdin]"])
 SLEEP = "sh -c 'echo run\"\"ning; exec sleep 50'"
 
 
@@ -79,7 +80,9 @@ class Jobs(ClusterCase):
         terminal = self.terminal()
         terminal.type(line + "\n", "running\r\n")
         terminal.type("one\n", "got one")
+        reader = pathlib.Path(f"/proc/{int(terminal.screen.split()[1])}/stat")
         terminal.type(CTRL_Z, "Stopped")
+        eventually(lambda: ") T " in reader.read_text(encoding="ascii"), "the command reads no more")
         terminal.type("fg\n", "sys.stdin")
         terminal.type("two\n", "got two")
         self.assert_ctrl_c_ends_it(terminal)
@@ -106,6 +109,17 @@ class Jobs(ClusterCase):
         terminal = self.terminal()
         terminal.type(shlex.join(["bash", "-c", self.locked(SLEEP) + "; true"]) + "\n", "running\r\n")
         self.assert_ctrl_c_ends_it(terminal)
+
+    def test_sigint_for_the_command_alone_spares_the_script(self) -> None:
+        script = self.locked("sh -c 'stty sane; kill -INT $$'") + "; echo went on $?"
+        self.terminal().type(shlex.join(["bash", "-c", script]) + "\n", "went on 130")
+
+    def test_two_commands_of_one_script_need_the_terminal(self) -> None:
+        """Danger: the second one stops the whole script, and all its locks are lost."""
+        first = self.locked("sh -c 'stty sane; echo; exec sleep 50'")
+        second = self.locked("stty -F /dev/tty sane", "second")
+        script = f"{first} | (read line; {second}; echo went on $?)"
+        self.terminal().type(shlex.join(["bash", "-c", script]) + "\n", "went on 0")
 
     def test_in_the_background(self) -> None:
         terminal = self.terminal()
