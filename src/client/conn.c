@@ -344,7 +344,7 @@ static void note_failure(struct conn *conn, enum locker_outcome failure, const c
 static int look_up_and_try(struct conn *conn)
 {
 	struct locker_client *c = conn->client;
-	const struct node *node = &c->nodes[conn->node];
+	struct node *node = &c->nodes[conn->node];
 
 	if (conn->direct)
 		return try_address(conn, direct_address(conn));
@@ -358,17 +358,33 @@ static int look_up_and_try(struct conn *conn)
 	}
 	if (!conn->next) {
 		if (conn->state != CONN_LOOKING_UP)
-			node_refresh(c, &c->nodes[conn->node]);
-		int r = node_look_up(c, &c->nodes[conn->node]);
+			node_refresh(c, node);
+		int r = node_look_up(c, node);
 		if (r == -EINPROGRESS) {
 			conn->state = CONN_LOOKING_UP;
 			return 0;
 		}
 		if (r < 0)
 			return r;
-		conn->next = conn->first = node_first_address(&c->nodes[conn->node]);
+		conn->next = conn->first = node_first_address(node);
+		conn->redirected = false;
+		conn->guessed |= node->is_spare && node->lookup;
+		node->is_spare = false;
 	}
 	return try_node(conn);
+}
+
+/* It then begins with a new round of the nodes. */
+static void rest(struct conn *conn)
+{
+	struct locker_client *c = conn->client;
+
+	close_socket(conn);
+	conn->state = CONN_RESTING;
+	conn->failures = 0;
+	conn->why[0] = '\0';
+	conn->guessed = false;
+	timer_set(&c->timers, &conn->timer, c->now_ns + REST_MS * NS_PER_MS);
 }
 
 /* Not at once: no node could serve it just now. */
@@ -378,10 +394,8 @@ static void dispatch_later(struct locker_client *c, struct request *r)
 		request_fail(c, r, LOCKER_MEMORY, "out of memory");
 		return;
 	}
-	if (r->conn->state != CONN_NEW)
-		return;
-	r->conn->state = CONN_RESTING;
-	timer_set(&c->timers, &r->conn->timer, c->now_ns + REST_MS * NS_PER_MS);
+	if (r->conn->state == CONN_NEW)
+		rest(r->conn);
 }
 
 /* No node takes a new connection. One may still serve those that it has, even a node that has
@@ -443,7 +457,10 @@ void conn_connect(struct conn *conn)
 		note_failure(conn, LOCKER_CONNECT,
 			r == -ENOENT ? "no address is known for this name" : strerror(-r));
 	}
-	give_up(conn);
+	if (conn->guessed)
+		rest(conn);
+	else
+		give_up(conn);
 }
 
 static void move_requests(struct conn *conn, struct list *requests, const char *why)

@@ -82,7 +82,8 @@ struct node {
 	struct endpoint start;   /* a dial begins here, if the name still has this address */
 	struct endpoint watched; /* pings go to the address of this waiter; none without waiters */
 	struct timer pulse;
-	bool pinged; /* and has not answered yet */
+	bool is_spare; /* looked up ahead, and not dialled since */
+	bool pinged;   /* and has not answered yet */
 };
 
 struct locker_client {
@@ -93,7 +94,8 @@ struct locker_client {
 	bool driving; /* a thread is in drive() */
 	bool asleep;  /* and waits for events: wake him when a time was set */
 	int64_t sleep_until_ns;
-	bool calling; /* a callback runs, on caller */
+	int64_t spares_due_ns; /* of client_look_up_spares() */
+	bool calling;          /* a callback runs, on caller */
 	pthread_t caller;
 	const struct callback *called; /* only to be compared: it may be freed */
 
@@ -306,6 +308,8 @@ struct conn {
 	bool direct;        /* to one thread of the node, beside an ordinary one */
 	unsigned thread;    /* which serves it */
 	bool peer_has_left; /* the name has lost the address that is being dialled */
+	bool redirected;    /* the name has changed during this dial */
+	bool guessed;       /* it has dialled a spare, whose new look-up was not done yet */
 	bool wants_write;
 	struct tls *tls;      /* NULL: none, or not yet */
 	bool tls_wants_write; /* before it can read on */

@@ -338,6 +338,7 @@ static void promised(struct locker_lock *l, const struct request *r, int64_t val
 	l->warned = false;
 	take_back_events(l); /* a risk that is over was not told yet */
 	l->reason = LOCKER_LOST;
+	client_look_up_spares(l->client);
 	schedule(l);
 }
 
@@ -515,7 +516,6 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 		l->granted_ns = c->now_ns;
 		atomic_store(&l->token, reply->token);
 		promised(l, r, reply->valid_ms);
-		client_look_up_spares(c);
 	} else {
 		r->context = l->value_is_given ? NULL : r;
 		orphan_done(c, r, reply);

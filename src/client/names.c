@@ -5,7 +5,10 @@
 #include "api/lookup.h"
 #include "client/internal.h"
 
-enum { FRESH_MS = 1000 }; /* dials share one look-up for so long */
+enum {
+	FRESH_MS = 1000, /* dials share one look-up for so long */
+	SPARE_MS = 5000, /* between two look-ups of a spare name that has no address */
+};
 
 static int look_up(const struct locker_client *c, struct node *node)
 {
@@ -125,11 +128,18 @@ static bool dials_by_name(const struct conn *conn)
 				     !conn->direct && conn->lane != LANE_PULSE);
 }
 
-/* The name has other addresses now. The dial tries each of them after its present one. */
+/* The name has other addresses now. The dial tries each of them after its present one. It follows
+ * one change only: a name server that rotates its answers would keep it here. */
 static void redirect(struct conn *conn, const struct node *node)
 {
 	struct addrinfo *at = find_in(node->found, conn->peer);
 
+	if (conn->redirected) {
+		conn->next = NULL;
+		conn->peer_has_left = false;
+		return;
+	}
+	conn->redirected = true;
 	conn->peer_has_left = !at;
 	conn->first = at ? at : node_first_address(node);
 	conn->next = at ? node_next_address(node, at) : conn->first;
@@ -192,9 +202,14 @@ void node_refresh(struct locker_client *c, struct node *node)
 
 void client_look_up_spares(struct locker_client *c)
 {
-	for (size_t i = 0; i < c->n_nodes; i++)
-		if (!c->nodes[i].found && !c->nodes[i].lookup)
-			(void)look_up(c, &c->nodes[i]);
+	if (c->now_ns < c->spares_due_ns)
+		return;
+	c->spares_due_ns = c->now_ns + SPARE_MS * NS_PER_MS;
+	for (struct node *node = c->nodes; node < c->nodes + c->n_nodes; node++) {
+		node_take_addresses(c, node);
+		if (!node->found && !node->lookup)
+			node->is_spare = look_up(c, node) == 0;
+	}
 }
 
 void node_forget(struct node *node)

@@ -485,8 +485,17 @@ static void test_a_dial_leaves_an_address_that_the_name_has_lost(void **state)
 	close(filler);
 }
 
-/* Danger: the name server dies with the first node, and the holder knows no other address. */
-static void test_a_holder_knows_its_spare_node(void **state)
+/* The name server then answers one question. */
+static void grant(struct locker_lock *lock)
+{
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k"), GRANT("7", "899"));
+	world_settle(&world);
+	names_answer();
+	wait_for_the_name_server();
+}
+
+static struct locker_lock *hold_beside_a_spare(void)
 {
 	struct locker_lock_options options = {.key = locker_text("k"), .ttl_ms = 900};
 	struct locker_lock *lock = NULL;
@@ -496,11 +505,14 @@ static void test_a_holder_knows_its_spare_node(void **state)
 		world.nodes[1].port);
 	replace_client(nodes);
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
-	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect_start(&world, 0, "LOCK k"), GRANT("7", "899"));
-	world_settle(&world);
-	names_answer();
-	wait_for_the_name_server();
+	grant(lock);
+	return lock;
+}
+
+/* Danger: the name server dies with the first node, and the holder knows no other address. */
+static void test_a_holder_knows_its_spare_node(void **state)
+{
+	struct locker_lock *lock = hold_beside_a_spare();
 	names_none = true;
 	fake_refuse(&world.nodes[0]);
 	locker_lock_free(lock);
@@ -544,12 +556,62 @@ static void test_one_address_gets_pings_on_the_connection_of_the_waiters(void **
 	assert_int_not_equal(world_expect_start(&world, 0, "LOCK k")->fd, wait->fd);
 }
 
+/* Danger: each new answer begins the dial anew, and it never goes on to the next node. */
+static void test_a_dial_follows_one_change_of_its_name(void **state)
+{
+	use_one_name();
+	world.nodes[0].silent = world.nodes[1].silent = true;
+	submit_on_key((struct locker_command){.verb = LOCKER_WAITFOR, .wait_ms = 60000});
+	const struct conn *dial = container_of(world.client->conns.prev, struct conn, link);
+	for (int change = 0; change < 2; change++) {
+		names_port = world.nodes[1].port;
+		names_second_port = change == 0 ? 0 : world.nodes[0].port;
+		node_look_up_again(world.client, &world.client->nodes[0]);
+		names_answer();
+		wait_for_the_name_server();
+		node_take_addresses(world.client, &world.client->nodes[0]);
+		assert_int_equal(dial->next != NULL, change == 0);
+	}
+}
+
+/* Danger: the call fails at the spare's old address, a moment before the new one is known. */
+static void test_a_spare_node_that_has_moved(void **state)
+{
+	names_port = world.nodes[0].port;
+	struct locker_lock *lock = hold_beside_a_spare();
+	world_pass(&world, 1000);
+	names_port = 0;
+	fake_refuse(&world.nodes[0]);
+	world_settle(&world);
+	submit();
+	world_settle(&world);
+	names_answer();
+	wait_for_the_name_server();
+	world_pass(&world, 250);
+	answer_at(1);
+	locker_lock_free(lock);
+}
+
+static void test_a_spare_without_an_address_is_looked_up_again(void **state)
+{
+	names_none = true;
+	struct locker_lock *lock = hold_beside_a_spare();
+	world_pass(&world, 5000);
+	grant(lock);
+	assert_int_equal(names_asked, 2);
+	world_pass(&world, 1000);
+	locker_lock_free(lock);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_names_are_waited_for),
+		TEST(test_a_dial_follows_one_change_of_its_name),
+		TEST(test_a_spare_node_that_has_moved),
+		TEST(test_a_spare_without_an_address_is_looked_up_again),
 		TEST(test_one_address_gets_pings_on_the_connection_of_the_waiters),
 		TEST(test_names_hold_up_nothing),
 		TEST(test_names_that_are_none),
