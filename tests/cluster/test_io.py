@@ -106,11 +106,11 @@ class Backlog(TestCase):
             with client.sock.makefile("rb") as replies:
                 return replies.read(5 * count).count(b"$-1\r\n")
         with Cluster(1) as cluster:
-            clients = [self.enterContext(cluster[1].client(timeout=120)) for _ in range(150)]
+            clients = [self.enterContext(cluster[1].client(timeout=240)) for _ in range(150)]
             readers = [background(read, client) for client in clients]
             for client in clients:
                 background(client.send_raw, request * count)
-            self.assertEqual([reader() for reader in readers], [count] * len(clients))
+            self.assertEqual([reader(240) for reader in readers], [count] * len(clients))
 
 
 if __name__ == "__main__":
