@@ -1,6 +1,7 @@
 /* The control thread: peer handshakes, mail of the shards, the end. What it tells the
  * shards is decided beside: voting.c, configuration.c, durable.c. */
 #include "node/internal.h"
+#include "node/replaced.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -73,6 +74,14 @@ static void fatal(void *arg, const char *reason)
 	give_up(n, reason);
 }
 
+/* Without a mark it is safer to stay: peers refuse this life, and would accept the next. */
+static void replaced(void *arg, const char *reason)
+{
+	struct node *n = arg;
+	if (n->has_file && replaced_mark(&n->file))
+		fatal(n, reason);
+}
+
 static void outdated(void *arg, const char *reason)
 {
 	struct node *n = arg;
@@ -115,6 +124,7 @@ struct peering_hooks control_hooks(struct node *n)
 		.wake_fd = n->wake_fds[n->cfg.threads],
 		.adopt = adopt,
 		.fatal = fatal,
+		.replaced = replaced,
 		.outdated = outdated,
 		.learn = learn,
 		.moved = moved};

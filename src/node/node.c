@@ -13,6 +13,7 @@
 
 #include "base/hash.h"
 #include "node/internal.h"
+#include "node/replaced.h"
 #include "transport/join.h"
 
 enum {
@@ -248,6 +249,8 @@ static int init_state(struct node *n, char *why, size_t why_bytes)
 		.starts_noted = true};
 	memcpy(n->state.cluster, n->cfg.cluster, sizeof n->state.cluster);
 	int r = load_state(n, why, why_bytes);
+	if (r >= 0 && n->has_file && replaced_check(&n->file, why, why_bytes) != 0)
+		return -EEXIST;
 	if (r == STATE_FRESH)
 		r = first_configuration(n, why, why_bytes);
 	if (r < 0)

@@ -211,18 +211,19 @@ int handshake_check(const struct identity *self, const struct hello *h, uint8_t 
 		return refuse(
 			why, why_bytes, "node %u says an address that nobody can dial", h->node);
 	uint64_t seen = self->seen_inc[h->node];
-	if (h->first_boot && seen != 0 && seen != h->inc)
+	bool was_seen = h->first_boot && seen != 0 && seen != h->inc;
+	/* The first release and nodes without a file act only on the next two refusals. */
+	if (was_replaced(self, h) && (handshake_follows(h) || !(was_seen || has_old_file(self, h))))
+		return refuse(why, why_bytes,
+			REPLACED_FORMAT
+			": end one of the two for good, and restart this one if it is to stay",
+			h->node, (unsigned long long)h->inc);
+	if (was_seen)
 		return refuse(why, why_bytes,
 			SEEN_FORMAT
 			": start it without --new-cluster (then it asks the others what it "
 			"has forgotten), or give it a new id",
 			h->node);
-	/* The first release acts only on the refusal of an old file, so it gets that one first. */
-	if (was_replaced(self, h) && (handshake_follows(h) || !has_old_file(self, h)))
-		return refuse(why, why_bytes,
-			REPLACED_FORMAT
-			": end one of the two for good, and restart this one if it is to stay",
-			h->node, (unsigned long long)h->inc);
 	/* In any role: a node becomes a master without another hello. */
 	if (has_old_file(self, h))
 		return refuse(why, why_bytes,
@@ -320,13 +321,17 @@ static bool refused_as(const struct identity *self, const struct hello *h, const
 	       strncmp(h->reason, form, strlen(form)) == 0;
 }
 
-bool handshake_fatal(const struct identity *self, const struct hello *h)
+bool handshake_replaced(const struct identity *self, const struct hello *h)
 {
 	char form[sizeof h->reason];
 	(void)snprintf(
 		form, sizeof form, REPLACED_FORMAT, self->node, (unsigned long long)self->inc);
-	if (refused_as(self, h, form))
-		return true;
+	return refused_as(self, h, form);
+}
+
+bool handshake_fatal(const struct identity *self, const struct hello *h)
+{
+	char form[sizeof SEEN_FORMAT + 8];
 	(void)snprintf(form, sizeof form, SEEN_FORMAT, self->node);
 	return self->first_boot && is_master(self, h->node) && refused_as(self, h, form);
 }

@@ -86,8 +86,10 @@ void handshake_note_alive(struct identity *self, const struct hello *h);
 /* That link is no more. */
 void handshake_forget(struct identity *self, uint8_t node, uint16_t link_index, uint64_t inc);
 
-/* Must this node stop after this refusal? It was replaced, as any node of the cluster may know. Or
- * it claims a first boot, and a master knows better. */
+/* Does this refusal say that a successor of this very process has run? */
+bool handshake_replaced(const struct identity *self, const struct hello *theirs);
+/* Is this refusal the one after which a node must stop: it said it was new and is not? Only a
+ * master of our cluster can say so, and only to a first boot. */
 bool handshake_fatal(const struct identity *self, const struct hello *theirs);
 
 /* Or the one after which it must not rely on its state file, which is an old copy? Any node may

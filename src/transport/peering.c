@@ -229,6 +229,8 @@ static void take_refusal(struct peering *p, struct conn *c)
 	peering_complain(p, c->addr, text);
 	if (handshake_fatal(p->self, &c->theirs))
 		p->hooks.fatal(p->hooks.arg, c->theirs.reason);
+	if (handshake_replaced(p->self, &c->theirs))
+		p->hooks.replaced(p->hooks.arg, c->theirs.reason);
 	if (handshake_outdated(p->self, &c->theirs)) {
 		p->self->after_inc = 0;
 		p->hooks.outdated(p->hooks.arg, c->theirs.reason);

@@ -73,20 +73,23 @@ class Identity(TestCase):
         """Danger: it lacks the votes of its successor, and helps to grant a lock twice."""
         with Cluster(3) as cluster:
             old, successor = cluster[2], Node(cluster, 2)
-            old.terminate()
-            old.start()
-            cluster.wait_active()
             old.pause()
+            links = cluster[1].log().count("peer 2: link 0 of 1 up")
             successor.log_path += ".successor"
             successor.state_dir += ".successor"
             successor.start(new_cluster=False, peer_advertise=old.peer_address)
             try:
-                eventually(lambda: "peer 1: link 0 of 1 up" in successor.log(), "the successor gets in", 20)
+                eventually(lambda: cluster[1].log().count("peer 2: link 0 of 1 up") > links, "it gets in", 20)
             finally:
                 successor.kill()
                 old.resume()
             self.assertEqual(old.wait_exit(), 1)
             self.assertIn("stopping: another process has run as node 2", old.log())
+            old.spawn()  # as a service manager does
+            self.assertEqual(old.wait_exit(), 1)
+            mark = os.path.join(old.state_dir, "node-2.state.replaced")
+            self.assertIn(f"then remove {mark}", old.log())
+            os.unlink(mark)
             old.start()
             cluster.wait_active()
 

@@ -458,10 +458,11 @@ static void test_handshake_stops_only_the_life_that_was_replaced(void **state)
 		handshake_offer(&them, 0, 1, &hello);
 		assert_int_equal(check(), -EPROTO);
 		handshake_refusal(&us, 1, why, &no);
-		assert_true(is_new ? handshake_fatal(&them, &no) : handshake_outdated(&them, &no));
+		assert_true(
+			is_new ? handshake_replaced(&them, &no) : handshake_outdated(&them, &no));
 	}
 	them.inc += 2;
-	assert_false(handshake_fatal(&them, &no));
+	assert_false(handshake_replaced(&them, &no));
 }
 
 static void test_handshake_only_that_refusal_is_fatal(void **state)

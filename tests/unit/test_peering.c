@@ -123,6 +123,7 @@ static int set_up(void **state)
 	const struct peering_hooks hooks = {.wake_fd = eventfd(0, EFD_CLOEXEC),
 		.adopt = adopt,
 		.fatal = stop,
+		.replaced = stop,
 		.outdated = stop,
 		.learn = learn,
 		.moved = moved};

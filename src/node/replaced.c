@@ -1,0 +1,33 @@
+#include "node/replaced.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define SUFFIX ".replaced"
+
+bool replaced_mark(const struct state_file *f)
+{
+	char path[sizeof f->path + sizeof SUFFIX];
+	(void)snprintf(path, sizeof path, "%s" SUFFIX, f->path);
+	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
+	if (fd < 0)
+		return false;
+	(void)close(fd);
+	(void)fsync(f->dir_fd);
+	return true;
+}
+
+int replaced_check(const struct state_file *f, char *why, size_t why_bytes)
+{
+	char path[sizeof f->path + sizeof SUFFIX];
+	(void)snprintf(path, sizeof path, "%s" SUFFIX, f->path);
+	if (access(path, F_OK) != 0)
+		return 0;
+	(void)snprintf(why, why_bytes,
+		"another process has replaced this node, and two of one id can grant a lock twice. "
+		"If this one is to stay, end the other for good, then remove %s",
+		path);
+	return -EEXIST;
+}
