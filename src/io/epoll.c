@@ -258,6 +258,8 @@ static int epoll_await(struct io *io, uint64_t ns)
 {
 	struct poller *p = io->poller;
 	int n = wait_exactly(p, epoll_has_ready(io) ? 0 : ns);
+	if (n < 0 && errno == EINTR) /* as after SIGCONT: events first, then the timers */
+		n = wait_for_events(p, 0);
 	p->waits++;
 	if (n < 0)
 		return errno == EINTR ? 0 : -errno;

@@ -184,14 +184,30 @@ class Resets(TestCase):
                 cluster[1].resume()
                 self.assert_free(living)
 
-    def test_with_the_votes(self) -> None:
+    def test_with_the_end_of_the_lease(self) -> None:
         for io in "auto", "epoll":
+            with Cluster(1, io=io) as cluster, cluster[1].client(timeout=30) as living:
+                waiter = cluster[1].client()
+                began = time.monotonic()
+                living.cmd("LOCK", "k", "first", 1000)
+                waiter.send("LOCK", "k", "gone", 60000, "WAIT", 60000)
+                time.sleep(0.1)
+                cluster[1].pause()
+                self.assertInTime(time.monotonic() - began < 0.9, "the pause")
+                self.reset(waiter)
+                time.sleep(1.1)
+                cluster[1].resume()
+                self.assert_free(living)
+
+    def test_with_the_votes(self) -> None:
+        for io, last_words in ("auto", b""), ("auto", encode("PING")), ("epoll", encode("PING")):
             with Cluster(2, io=io) as cluster, cluster[1].client(timeout=30) as living:
                 waiter = cluster[1].client()
                 cluster[2].pause()
                 waiter.send("LOCK", "k", "gone", 60000, "WAIT", 60000)
                 time.sleep(0.05)
                 cluster[1].pause()
+                waiter.send_raw(last_words)
                 self.reset(waiter)
                 cluster[2].resume()
                 time.sleep(0.05)
