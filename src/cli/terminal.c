@@ -11,6 +11,7 @@
 
 #include "helper.h"
 
+enum { RETRY_US = 20000 };
 enum { SAW_CTRL_C = 2 }; /* exit status of the sentinel */
 
 /* True if Ctrl-C was pressed meanwhile. The command passes it on if it is another `locker run`. */
@@ -151,6 +152,9 @@ bool terminal_follow_stop(const struct terminal *t, int number)
 		(void)stop(0, SIGTSTP);
 	} else if (is_of_our_job(foreground) || foreground == t->group) {
 		(void)hand_over(t, foreground, t->group);
+	} else if (foreground > 0 && (getpgid(foreground) < 0 || tcgetpgrp(t->fd) != foreground)) {
+		/* A group without its leader may be of our job. The command asks again. */
+		(void)usleep(RETRY_US);
 	} else if (!stop(0, number)) {
 		/* The terminal is out of reach, and the command would only stop again. */
 		(void)raise(SIGSTOP);

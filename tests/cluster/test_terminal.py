@@ -121,6 +121,11 @@ class Jobs(ClusterCase):
         script = f"{first} | (read line; {second}; echo went on $?)"
         self.terminal().type(shlex.join(["bash", "-c", script]) + "\n", "went on 0")
 
+    def test_many_commands_of_one_script_need_the_terminal(self) -> None:
+        """The same, where the group that has the terminal has just ended."""
+        line = "seq 40 | xargs -P4 -I{} " + self.locked("stty -F /dev/tty echo", "{}")
+        self.terminal().type(line + "; echo went on $?\n", "went on 0")
+
     def test_in_the_background(self) -> None:
         terminal = self.terminal()
         terminal.type(f"set -b; {self.locked(ECHO)} &\n", "Stopped")
