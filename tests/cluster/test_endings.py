@@ -199,6 +199,19 @@ class Resets(TestCase):
                 cluster[1].resume()
                 self.assert_free(living)
 
+    def test_with_the_release_of_a_client_that_resets_too(self) -> None:
+        with Cluster(1) as cluster, cluster[1].client(timeout=30) as living:
+            holder, waiter = cluster[1].client(), cluster[1].client()
+            holder.cmd("LOCK", "k", "first", 60000)
+            waiter.send("LOCK", "k", "gone", 60000, "WAIT", 60000)
+            time.sleep(0.1)
+            cluster[1].pause()
+            holder.send("RELEASE", "k", "first")
+            self.reset(holder)
+            self.reset(waiter)
+            cluster[1].resume()
+            self.assert_free(living)
+
     def test_with_the_votes(self) -> None:
         for io, last_words in ("auto", b""), ("auto", encode("PING")), ("epoll", encode("PING")):
             with Cluster(2, io=io) as cluster, cluster[1].client(timeout=30) as living:
