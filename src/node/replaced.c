@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #define SUFFIX ".replaced"
@@ -11,7 +12,9 @@ bool replaced_mark(const struct state_file *f)
 {
 	char path[sizeof f->path + sizeof SUFFIX];
 	(void)snprintf(path, sizeof path, "%s" SUFFIX, f->path);
-	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
+	/* The directory may have been moved aside, and its path be the successor's. */
+	int fd = openat(
+		f->dir_fd, basename(path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
 	if (fd < 0)
 		return false;
 	(void)close(fd);

@@ -31,8 +31,7 @@ struct peering_hooks {
 	int wake_fd; /* an eventfd that ends the poll: the name server has answered */
 	/* A link is ready; the fd is the hook's. */
 	void (*adopt)(void *arg, const struct mail_adopt *link);
-	/* A peer knows better than our --new-cluster: this node must not
-	 * vote. */
+	/* A peer knows better than our --new-cluster: this node must not vote. */
 	void (*fatal)(void *arg, const char *reason);
 	/* A peer has met the successor of this process. */
 	void (*replaced)(void *arg, const char *reason);

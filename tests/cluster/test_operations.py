@@ -74,6 +74,8 @@ class Identity(TestCase):
         with Cluster(3) as cluster:
             old, successor = cluster[2], Node(cluster, 2)
             old.pause()
+            os.rename(old.state_dir, old.state_dir + ".aside")
+            old.state_dir += ".aside"
             links = cluster[1].log().count("peer 2: link 0 of 1 up")
             successor.log_path += ".successor"
             successor.state_dir += ".successor"
