@@ -364,8 +364,8 @@ void conn_time_out(struct conn *conn);
 /* @v is the greeting. False: the connection has failed. */
 bool conn_greeted(struct conn *conn, const struct resp_value *v);
 void conn_connect(struct conn *conn);
-/* The socket tells what came of connecting: begin TLS, greet, or fail. */
-void conn_connected(struct conn *conn);
+/* The socket tells what came of connecting: false if the dial has failed. */
+bool conn_connected(struct conn *conn);
 /* The node can be talked to. */
 void conn_greet(struct conn *conn);
 /* Bytes have come. */

@@ -166,12 +166,24 @@ static void shake_hands(struct conn *conn)
 			conn_error(conn, r));
 }
 
+static void connected(struct conn *conn)
+{
+	if (!conn_connected(conn))
+		return;
+	if (!conn->client->encryption)
+		conn_greet(conn);
+	else if (encryption_begin(conn))
+		conn->state = CONN_SHAKING;
+	else
+		conn_fail(conn, LOCKER_MEMORY, "out of memory");
+}
+
 void conn_events(struct conn *conn, uint32_t events)
 {
 	if (conn->fd < 0)
 		return;
 	if (conn->state == CONN_CONNECTING)
-		conn_connected(conn);
+		connected(conn);
 	else if (conn->state == CONN_SHAKING)
 		shake_hands(conn);
 	else if (events & (EPOLLIN | EPOLLHUP | EPOLLERR) || conn->tls_wants_write)
