@@ -599,7 +599,9 @@ static void test_a_spare_without_an_address_is_looked_up_again(void **state)
 	world_pass(&world, 5000);
 	grant(lock);
 	assert_int_equal(names_asked, 2);
+	/* The lease ends. A release would wait for the name server, by a clock that stands. */
 	world_pass(&world, 1000);
+	world_settle(&world);
 	locker_lock_free(lock);
 }
 
