@@ -71,8 +71,18 @@ class Identity(TestCase):
 
     def test_replaced_master_that_goes_on_stays_out(self) -> None:
         """Danger: it lacks the votes of its successor, and helps to grant a lock twice."""
+        self.assert_replaced_master_stays_out(first_boot=False)
+
+    def test_replaced_master_of_a_first_boot_stays_out(self) -> None:
+        self.assert_replaced_master_stays_out(first_boot=True)
+
+    def assert_replaced_master_stays_out(self, first_boot: bool) -> None:
         with Cluster(3) as cluster:
             old, successor = cluster[2], Node(cluster, 2)
+            if not first_boot:
+                old.terminate()
+                old.start()
+                cluster.wait_active()
             old.pause()
             os.rename(old.state_dir, old.state_dir + ".aside")
             old.state_dir += ".aside"

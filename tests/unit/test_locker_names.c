@@ -92,6 +92,16 @@ static void test_names_hold_up_nothing(void **state)
 	world_settle(&world);
 	submit();
 	answer_at(0);
+	/* That dial has refreshed the name, and the next one within a second does not. */
+	for (int dial = 0; dial < 2; dial++) {
+		names_answer();
+		wait_for_the_name_server();
+		assert_int_equal(names_asked, 2);
+		fake_hang_up(&world.nodes[0]);
+		world_settle(&world);
+		submit();
+		answer_at(0);
+	}
 }
 
 static void test_names_that_are_none(void **state)
