@@ -102,7 +102,7 @@ struct node_view {
 	uint64_t epoch, remaining_ms, links, tls;
 	int64_t lag_ms, heard_ms, since_ms; /* -1: not known, or none */
 	uint8_t id;
-	bool missed;
+	bool missed, late;
 };
 
 static int64_t ms_or_none(uint64_t ns)
@@ -158,6 +158,7 @@ static struct node_view view_peer(const struct shard *s, const struct tally *t, 
 	v.links = p->links;
 	v.tls = p->tls_links;
 	v.missed = p->missed;
+	v.late = p->late;
 	if (!p->linked)
 		return v;
 	v.state = state_name(p->state);
@@ -485,7 +486,7 @@ static void field_ids(struct buf *b, const char *name, const struct member *v, u
 
 static void add_node(struct buf *b, bool resp3, const struct node_view *v)
 {
-	resp_map(b, resp3, 15);
+	resp_map(b, resp3, 16);
 	field_int(b, "id", v->id);
 	field_str(b, "role", v->role);
 	field_str(b, "state", v->state);
@@ -501,6 +502,7 @@ static void add_node(struct buf *b, bool resp3, const struct node_view *v)
 	field_str(b, "version", v->version);
 	field_int(b, "tls", (int64_t)v->tls);
 	field_int(b, "missed", v->missed);
+	field_int(b, "late", v->late);
 }
 
 static void add_change(const struct shard *s, bool resp3, struct buf *b)

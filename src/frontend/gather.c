@@ -260,6 +260,7 @@ static void add_peer_info(struct peer_info *t, const struct peer_info *f)
 	t->epoch = f->epoch > t->epoch ? f->epoch : t->epoch;
 	t->linked |= f->linked;
 	t->missed |= f->missed;
+	t->late |= f->late;
 	t->links = (uint16_t)(t->links + f->links);
 	t->tls_links = (uint16_t)(t->tls_links + f->tls_links);
 	t->frames_in += f->frames_in;

@@ -10,8 +10,9 @@ static bool is(struct bytes text, const char *word)
 	return bytes_eq(text, bytes_str(word));
 }
 
-/* Masters that vote in all slots, as this node sees them, and whose votes count here. */
-static int64_t voting(const struct resp_value *nodes)
+/* Masters that vote in all slots, as this node sees them, in its epoch. The votes of those that are
+ * @late do not count here. */
+static int64_t voting(const struct resp_value *nodes, bool late)
 {
 	const struct resp_value *list = value_of(nodes, "nodes");
 	int64_t n = 0;
@@ -20,7 +21,8 @@ static int64_t voting(const struct resp_value *nodes)
 	const struct resp_value *node = list + 1;
 	for (int64_t i = 0; i < list->num; i++, node += node->size)
 		n += is(text_of(node, "role"), "master") && is(text_of(node, "state"), "active") &&
-		     number_of(node, "epoch") == number_of(nodes, "epoch");
+		     number_of(node, "epoch") == number_of(nodes, "epoch") &&
+		     (number_of(node, "late") == 1) == late;
 	return n;
 }
 
@@ -30,7 +32,8 @@ bool ready_write(const struct report *r, struct buf *why)
 	const struct resp_value *nodes = r->about[TOPIC_NODES];
 	struct bytes state = text_of(stats, "state"), role = text_of(stats, "member_role");
 	int64_t slots = number_of(stats, "slots"), quorum = number_of(nodes, "quorum");
-	int64_t votes = voting(nodes), left_ms = number_of(stats, "restart_remaining_ms");
+	int64_t votes = voting(nodes, false), late = voting(nodes, true);
+	int64_t left_ms = number_of(stats, "restart_remaining_ms");
 	if (is(role, "master") && !is(state, "active")) {
 		put(why,
 			"not ready: this master was started lately and votes in %" PRId64
@@ -48,6 +51,8 @@ bool ready_write(const struct report *r, struct buf *why)
 			"not ready: no lock can be granted: %" PRId64 " of %" PRId64
 			" masters vote, and %" PRId64 " are needed",
 			votes, number_of(stats, "masters"), quorum);
+		if (late > 0)
+			put(why, "; the links to %" PRId64 " more are too slow or silent", late);
 	} else {
 		put(why, "ready: %" PRId64 " of %" PRId64 " masters vote\n", votes,
 			number_of(stats, "masters"));

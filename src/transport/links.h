@@ -33,6 +33,7 @@ struct peer_info {
 	bool reached;  /* so is the link that takes what this thread sends, whichever thread has it
 			*/
 	bool missed;   /* its link may have lost messages, and no comparison has begun for that */
+	bool late;     /* its link is up, but has long brought no frame in time */
 	uint8_t state; /* node_state() of its last frame; 0: down */
 	uint16_t slots_voting; /* by its last frame, as the next two */
 	uint16_t slots_in_sync;

@@ -571,6 +571,7 @@ void peers_info(const struct shard *s, uint8_t node, struct peer_info *ret)
 	ret->linked = peer->own != NULL && !peer->own->dropped;
 	ret->reached = peer->used != NULL;
 	ret->missed = ret->linked && missed_is_pending(s, peer);
+	ret->late = ret->linked && missed_peer_is_late(s, peer);
 	ret->links = ret->linked;
 	ret->tls_links = ret->linked && peer->own->tls;
 	ret->state = state_now(s, peer);

@@ -135,6 +135,8 @@ unsigned peer_messages(struct shard *s, uint8_t node, uint64_t inc, uint64_t epo
 void tell_control(struct shard *s, enum control_mail what, const struct peer_link *pl);
 
 /* ---- peers_missed.c ---- */
+/* No frame of the peer has come in time for an attempt and some heartbeats. */
+bool missed_peer_is_late(const struct shard *s, const struct peer *peer);
 /* A comparison will follow when the peer is heard again, or when a pause is over. */
 bool missed_is_pending(const struct shard *s, const struct peer *peer);
 /* A frame has come that is not too old. */

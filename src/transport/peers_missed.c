@@ -44,7 +44,7 @@ static bool newcomer_may_have_granted(const struct shard *s, const struct peer *
 	       peer->status != NODE_RESYNC;
 }
 
-static bool was_silent(const struct shard *s, const struct peer *peer)
+bool missed_peer_is_late(const struct shard *s, const struct peer *peer)
 {
 	return s->now.mclk - peer->fresh_at >
 	       attempt_ns(s) + (uint64_t)SILENT_BEATS * HEARTBEAT_MS * PPM;
@@ -53,7 +53,7 @@ static bool was_silent(const struct shard *s, const struct peer *peer)
 bool missed_is_pending(const struct shard *s, const struct peer *peer)
 {
 	bool back_in_epoch = peer->epoch_moved_at != 0 && peer->epoch == s->cfg.members.epoch;
-	return peer->missed || back_in_epoch || was_silent(s, peer);
+	return peer->missed || back_in_epoch || missed_peer_is_late(s, peer);
 }
 
 /* An earlier comparison would not find what the peer grants until it hears of our epoch. */
@@ -74,7 +74,7 @@ void missed_fresh_frame(struct shard *s, const struct peer_link *pl)
 		peer->epoch_moved_at = 0;
 		peer->missed = true;
 	} else {
-		peer->missed |= was_silent(s, peer);
+		peer->missed |= missed_peer_is_late(s, peer);
 	}
 	peer->fresh_inc = pl->inc;
 	peer->fresh_at = now;

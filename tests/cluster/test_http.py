@@ -20,6 +20,7 @@ import browser
 import metrics_text
 from harness import (LOCKERD, Cluster, TestCase, as_map, background, eventually, free_address,
                      main)
+from networks import ProxiedCluster
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MONITORING = os.path.join(ROOT, "tools", "monitoring")
@@ -282,6 +283,24 @@ class Start(TestCase):
             process.terminate()
             process.communicate(timeout=60)
         self.assertEqual(process.returncode, 0)
+
+    def test_not_ready_while_votes_come_too_late(self) -> None:
+        """Danger: a balancer keeps a node that grants nothing, and the next master is stopped."""
+        with ProxiedCluster(3, threads=2, attempt_time=500) as cluster:
+            give_http(cluster)
+            cluster.start()
+
+            def await_ready(number: int, status: int, words: str) -> None:
+                address = cluster[number].options["http"]
+                eventually(lambda: (got := get(address, "/ready"))[0] == status and words in got[2], words)
+
+            await_ready(3, 200, "3 of 3 masters vote")
+            links = [(3, 1), (3, 2), (1, 3), (2, 3)]
+            cluster.rule(links, {"delay": [700, 700]})
+            await_ready(3, 503, "1 of 3 masters vote, and 2 are needed; the links to 2 more are too slow")
+            await_ready(1, 200, "2 of 3 masters vote")
+            cluster.rule(links, {"delay": [0, 0]})
+            await_ready(3, 200, "3 of 3 masters vote")
 
     def test_not_ready_while_it_stops(self):
         """A master with a young lock lingers, here for 17 s. A load balancer is to know at once."""

@@ -27,7 +27,7 @@ static const char *shown(struct shown v)
 {
 	static char text[1024];
 	char *at = text;
-	at += sprintf(at, "*30\r\n");
+	at += sprintf(at, "*32\r\n");
 	add_number(&at, "id", v.id);
 	add_text(&at, "role", v.role);
 	add_text(&at, "state", v.state);
@@ -43,6 +43,7 @@ static const char *shown(struct shown v)
 	add_text(&at, "version", v.version ? v.version : "");
 	add_number(&at, "tls", v.tls);
 	add_number(&at, "missed", 0);
+	add_number(&at, "late", 0);
 	return text;
 }
 
