@@ -505,6 +505,39 @@ enum status change_confirm(const struct options *o, bool yes, FILE *talk)
 	return report_failure(o, STATUS_REFUSED, "refused", bytes_str("nothing was changed"));
 }
 
+bool change_look(struct locker_client *c, struct cluster_view *ret)
+{
+	const struct locker_bytes word = locker_text("NODES");
+	const struct locker_words words = {
+		.at = &word, .n = 1, .repeat = LOCKER_REPEAT_NEVER, .same_node = true};
+	struct reply r = {0};
+
+	ask(c, &words, &r);
+	bool has_told = r.value && cluster_view_take(ret, r.value);
+	reply_free(&r);
+	return has_told;
+}
+
+/* SETNODES names the goal, not the steps. From other members it would take other steps. */
+static enum status confirm_plan(const struct options *o, struct locker_client *c,
+	const struct cluster_view *shown, FILE *talk)
+{
+	static struct cluster_view now;
+	enum status status = change_confirm(o, false, talk);
+
+	if (status != STATUS_DONE)
+		return status;
+	if (!change_look(c, &now))
+		return report_failure(o, STATUS_UNSURE, "unknown",
+			bytes_str("the node answers no more, and nothing was changed: run the "
+				  "command again"));
+	if (!cluster_view_same_members(shown, &now))
+		return report_failure(o, STATUS_REFUSED, "refused",
+			bytes_str("the members have changed since the plan was shown: run the "
+				  "command again for a new plan"));
+	return STATUS_DONE;
+}
+
 /* Show what would be done. DONE: the node agrees. */
 static enum status preview(const struct options *o, const struct wish *w, struct locker_client *c,
 	const struct cluster_view *view, FILE *talk)
@@ -524,9 +557,8 @@ static enum status preview(const struct options *o, const struct wish *w, struct
 	(void)fflush(talk);
 	if (reply_failed(&r) && !is_old)
 		status = reply_report(o, &r);
-	else
-		status = change_confirm(
-			o, w->yes || memcmp(plan.now, plan.then, sizeof plan.now) == 0, talk);
+	else if (!w->yes && memcmp(plan.now, plan.then, sizeof plan.now) != 0)
+		status = confirm_plan(o, c, view, talk);
 	reply_free(&r);
 	return status;
 }

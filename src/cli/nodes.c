@@ -65,6 +65,13 @@ bool cluster_view_take(struct cluster_view *ret, const struct resp_value *reply)
 	return true;
 }
 
+bool cluster_view_same_members(const struct cluster_view *a, const struct cluster_view *b)
+{
+	return a->n_masters == b->n_masters && a->n_replicas == b->n_replicas &&
+	       memcmp(a->masters, b->masters, a->n_masters) == 0 &&
+	       memcmp(a->replicas, b->replicas, a->n_replicas) == 0;
+}
+
 const struct node_view *cluster_view_find(const struct cluster_view *c, uint8_t id)
 {
 	for (uint8_t i = 0; i < c->n_nodes; i++) {

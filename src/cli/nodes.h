@@ -39,5 +39,6 @@ bool cluster_view_take(struct cluster_view *ret, const struct resp_value *reply)
 /* A line about the cluster, a table of its nodes, and a line about the change that runs and about
  * how long a start takes yet. */
 void cluster_view_print(FILE *f, const struct cluster_view *c);
+bool cluster_view_same_members(const struct cluster_view *a, const struct cluster_view *b);
 /* NULL: nothing is known of @id. */
 const struct node_view *cluster_view_find(const struct cluster_view *c, uint8_t id);

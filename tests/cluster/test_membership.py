@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """Masters that come, go and are replaced while the cluster is in use; who waits, who is refused."""
+import os
+import pty
 import re
 import shutil
+import subprocess
 import time
 
-from harness import Closed, Cluster, Node, RespError, TestCase, as_map, eventually, main, node_rows
+from harness import LOCKER_CLI, Closed, Cluster, Node, RespError, TestCase, as_map, eventually, main, node_rows
 from load import OPTIONS, Keeper, Load, agreed, in_background, say
 from test_cli import DONE, REFUSED, UNSURE, USAGE, locker, on_terminal
 
@@ -492,6 +495,25 @@ class CommandLine(Case):
         self.assertEqual(status, DONE, screen)
         self.assertRegex(screen, rb"quorum 2 of 3 masters")
         agreed(cluster.nodes, (1, 2, 3))
+        cluster.close()
+
+    def test_the_members_change_while_the_question_waits(self) -> None:
+        """Danger: the operator agrees to a new replica, and the command also removes a master."""
+        cluster = self.cluster_of(1)
+        cluster.add_node()
+        cluster.add_node()
+        ours, theirs = pty.openpty()
+        words = ("--node", cluster[1].address, "nodes", "set", "--masters", "1", "--replicas", "3")
+        with (subprocess.Popen([LOCKER_CLI, *words], stdin=theirs, stdout=subprocess.PIPE,
+                               stderr=subprocess.PIPE) as process, open(ours, "wb", 0) as keyboard):
+            os.close(theirs)
+            assert process.stdout is not None
+            process.stdout.readline()  # the plan is made
+            self.assertEqual(cluster.set_nodes((1, 2)), b"OK")
+            keyboard.write(b"y\n")
+            self.assertIn(b"have changed since the plan was shown", process.communicate(timeout=60)[1])
+        self.assertEqual(process.returncode, REFUSED)
+        agreed(cluster.nodes[:2], (1, 2))
         cluster.close()
 
 
