@@ -54,8 +54,21 @@ static int take_words(
 	return 0;
 }
 
+static void warn_of_other_members(struct locker_client *c, const struct cluster_view *before)
+{
+	static struct cluster_view now;
+
+	if (!change_look(c, &now) || cluster_view_same_members(before, &now))
+		return;
+	(void)fputs("locker: warning: the members have changed, too: any change may finish a step "
+		    "that had failed halfway. Check them before you restart a node:\n",
+		stderr);
+	cluster_view_print(stderr, &now);
+}
+
 enum status max_lease_run(const struct options *o, int n, char **words)
 {
+	static struct cluster_view before;
 	FILE *talk = o->json ? stderr : stdout; /* stdout is for the one line */
 	struct reply r = {0};
 	char why[256], number[24];
@@ -87,6 +100,7 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 		.wait_ms = RAISE_MAX_MS,
 		.same_node = true};
 	ask(c, &(struct locker_words){.at = &ping, .n = 1, .repeat = LOCKER_REPEAT_READ}, &r);
+	bool knows_members = !reply_failed(&r) && change_look(c, &before);
 	if (!reply_failed(&r)) {
 		reply_free(&r);
 		ask(c, &order, &r);
@@ -100,6 +114,8 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 	} else {
 		puts("done: write it into the options of all nodes, too");
 	}
+	if (knows_members)
+		warn_of_other_members(c, &before);
 	reply_free(&r);
 	(void)locker_client_free(c);
 	return status;

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """A change of the members cannot end, and the operator takes the way out that src/server/README.md names."""
 import shutil
+import subprocess
 
-from harness import Cluster, TestCase, eventually, main, node_states
+from harness import LOCKER_CLI, Cluster, TestCase, eventually, main, node_states
 from load import OPTIONS, Keeper, agreed
 
 
@@ -23,6 +24,21 @@ class WaysOut(TestCase):
             self.assertEqual(cluster.set_nodes_at_last((1, 3, 4), tries=3), b"OK")
             agreed([one, three, four], (1, 3, 4))
             self.assertEqual(keeper.wrong(four), [])
+
+    def test_a_longer_lease_finishes_a_half_made_removal(self) -> None:
+        """Danger: a master is gone without a word, and the next restart takes the majority."""
+        with Cluster(3, **OPTIONS) as cluster:
+            def raise_to(lease: str) -> str:
+                words = ("--node", cluster[1].address, "nodes", "set", "--max-lease", lease, "--yes")
+                return subprocess.run([LOCKER_CLI, *words], capture_output=True, text=True, timeout=90,
+                                      check=True).stderr
+
+            self.assertEqual(raise_to("20m"), "")
+            cluster[2].pause()
+            self.assertWord(cluster.set_nodes((1, 2)), "NOQUORUM")
+            cluster[2].resume()
+            self.assertIn("the members have changed, too", raise_to("30m"))
+            agreed(cluster.nodes[:2], (1, 2))
 
     def test_one_of_the_masters_that_leave_never_gets_in_sync(self) -> None:
         """Danger: a master without room for the locks keeps the cluster from shrinking."""
