@@ -1,10 +1,12 @@
 /* The options beside the state files in --state-dir. */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "node/config.h"
+#include "node/replaced.h"
 #include "node/state_file.h"
 
 int config_fits_state(const struct config *c, const struct state *found, const char *path,
@@ -28,7 +30,12 @@ int config_check_state(const struct config *c, FILE *out, char *why, size_t why_
 {
 	char path[CONFIG_STATE_PATH_BYTES];
 	struct state found;
-	if (c->ephemeral || !config_has_state_file(c, c->id, path))
+	if (c->ephemeral)
+		return 0;
+	bool has_file = config_has_state_file(c, c->id, path);
+	if (replaced_check(path, why, why_bytes) != 0)
+		return -EINVAL;
+	if (!has_file)
 		return 0;
 	int r = state_file_peek(path, &found, why, why_bytes);
 	if (r != STATE_LOADED)

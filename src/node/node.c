@@ -249,7 +249,7 @@ static int init_state(struct node *n, char *why, size_t why_bytes)
 		.starts_noted = true};
 	memcpy(n->state.cluster, n->cfg.cluster, sizeof n->state.cluster);
 	int r = load_state(n, why, why_bytes);
-	if (r >= 0 && n->has_file && replaced_check(&n->file, why, why_bytes) != 0)
+	if (r >= 0 && n->has_file && replaced_check(n->file.path, why, why_bytes) != 0)
 		return -EEXIST;
 	if (r == STATE_FRESH)
 		r = first_configuration(n, why, why_bytes);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -22,10 +23,10 @@ bool replaced_mark(const struct state_file *f)
 	return true;
 }
 
-int replaced_check(const struct state_file *f, char *why, size_t why_bytes)
+int replaced_check(const char *state_path, char *why, size_t why_bytes)
 {
-	char path[sizeof f->path + sizeof SUFFIX];
-	(void)snprintf(path, sizeof path, "%s" SUFFIX, f->path);
+	char path[PATH_MAX + sizeof SUFFIX];
+	(void)snprintf(path, sizeof path, "%s" SUFFIX, state_path);
 	if (access(path, F_OK) != 0)
 		return 0;
 	(void)snprintf(why, why_bytes,

@@ -9,4 +9,4 @@
 /* False: the mark could not be made. */
 bool replaced_mark(const struct state_file *f);
 /* 0, or -EEXIST with a sentence in @why. */
-int replaced_check(const struct state_file *f, char *why, size_t why_bytes);
+int replaced_check(const char *state_path, char *why, size_t why_bytes);

@@ -101,6 +101,10 @@ class Identity(TestCase):
             self.assertEqual(old.wait_exit(), 1)
             mark = os.path.join(old.state_dir, "node-2.state.replaced")
             self.assertIn(f"then remove {mark}", old.log())
+            check = subprocess.run([*old.command(), "--check-config"], capture_output=True, text=True, timeout=60,
+                                   check=False)
+            self.assertEqual(check.returncode, 2)
+            self.assertIn(f"then remove {mark}", check.stderr)
             os.unlink(mark)
             old.start()
             cluster.wait_active()
