@@ -106,6 +106,10 @@ static const struct known by_digest[] = {
 #define OWN   "redis.call('get',KEYS[1])==ARGV[1]"
 #define DEL   "redis.call('del',KEYS[1])"
 #define THEIR "local v=redis.call('get',KEYS[1]) "
+/* Stricter than the original, which compares only the first ARGV[2] bytes. */
+#define BSM_OBTAIN                                                                                 \
+	THEIR "if v and v~=ARGV[1] then return false end "                                         \
+	      "redis.call('set',KEYS[1],ARGV[1],'PX',ARGV[3]) return redis.status_reply('OK')"
 
 static const struct {
 	char hex[2 * SHA1_BYTES + 1];
@@ -151,10 +155,10 @@ static const struct {
 		"if " OWN " then return redis.call('pexpireat',KEYS[1],ARGV[2]) end return 0"},
 	{"3875d208d9e377969d2022550302cc83ad17b584",
 		"return redis.call('set',KEYS[1],ARGV[1],'NX','PXAT',ARGV[2])"},
-	/* bsm/redislock */
-	{"eb0c00d98f6f33b4262419a509002884540f30be", THEIR
-		"if v and v~=ARGV[1] then return false end "
-		"redis.call('set',KEYS[1],ARGV[1],'PX',ARGV[3]) return redis.status_reply('OK')"},
+	/* bsm/redislock 0.9.4 */
+	{"80a1b5f2cfccec3b7119ba7721d2127682b691a7", BSM_OBTAIN},
+	/* bsm/redislock 0.10 */
+	{"eb0c00d98f6f33b4262419a509002884540f30be", BSM_OBTAIN},
 	{"9470c810040e272ee6c579d8d4331aaf6332a7b1",
 		"if " OWN " then " DEL " return redis.status_reply('OK') end return false"},
 	{"5a22d7e8431313862816d4416b5e46dd70fc340d",

@@ -12,6 +12,7 @@
 #define POTTERY_LEFT "f5f7bd3a3aa4a63c507c1155c5ea1219b350d992"
 #define SPRING_TAKE  "175897a4e379e99e79a54937be09226f76cdcfe5"
 #define NET_TAKE     "9f614a785a5f9ae8c6396c6b4bf94d2087342603"
+#define BSM_9_OBTAIN "80a1b5f2cfccec3b7119ba7721d2127682b691a7"
 #define DAPR_RELEASE "08741c111900b6318ee3f60cb3c2fa1f6c74d859"
 
 static void run_words(struct wire *x, unsigned n, const char *const *words)
@@ -66,6 +67,8 @@ static void test_client_scripts_results_of_each_library(void **state)
 		{"EVALSHA " RUBY_PTTL " 1 k", OP_READ_QUORUM, OUT_NULL, "*2\r\n$-1\r\n:-2\r\n"},
 		{"EVALSHA " SPRING_TAKE " 1 k v 1000", OP_LOCK, OUT_OK, ":1\r\n"},
 		{"EVALSHA " SPRING_TAKE " 1 k v 1000", OP_LOCK, OUT_HELD, "$-1\r\n"},
+		{"EVALSHA " BSM_9_OBTAIN " 1 k v 1 1000", OP_LOCK, OUT_OK, "+OK\r\n"},
+		{"EVALSHA " BSM_9_OBTAIN " 1 k v 1 1000", OP_LOCK, OUT_HELD, "$-1\r\n"},
 		{"EVALSHA " NET_TAKE " 1 k v 1000", OP_LOCK, OUT_HELD, ":-1\r\n"},
 		{"EVALSHA " PY_RELEASE " 1 k v", OP_RELEASE, OUT_UNKNOWN, "-UNKNOWN "},
 		{"EVALSHA " PY_RELEASE " 1 k v", OP_RELEASE, OUT_NOQUORUM, "-NOQUORUM "},
