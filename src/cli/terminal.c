@@ -11,7 +11,7 @@
 
 #include "helper.h"
 
-enum { RETRY_US = 20000 };
+enum { RETRY_US = 20000, RETRIES_MAX = 50 };
 enum { SAW_CTRL_C = 2 }; /* exit status of the sentinel */
 
 /* True if Ctrl-C was pressed meanwhile. The command passes it on if it is another `locker run`. */
@@ -137,7 +137,21 @@ static bool is_of_our_job(pid_t group)
 	return group == getpgrp();
 }
 
-bool terminal_follow_stop(const struct terminal *t, int number)
+/* A group without its leader may be of our job, and about to give the terminal back. Or it is the
+ * rest of a foreign pipeline, so the wait has an end. True: we have waited. */
+static bool await_leaderless(struct terminal *t, pid_t foreground)
+{
+	if (foreground <= 0 || (getpgid(foreground) >= 0 && tcgetpgrp(t->fd) == foreground))
+		return false;
+	t->retries = foreground == t->awaited ? t->retries + 1 : 0;
+	t->awaited = foreground;
+	if (t->retries >= RETRIES_MAX)
+		return false;
+	(void)usleep(RETRY_US);
+	return true;
+}
+
+bool terminal_follow_stop(struct terminal *t, int number)
 {
 	if (t->fd < 0 || (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU))
 		return false;
@@ -152,10 +166,7 @@ bool terminal_follow_stop(const struct terminal *t, int number)
 		(void)stop(0, SIGTSTP);
 	} else if (is_of_our_job(foreground) || foreground == t->group) {
 		(void)hand_over(t, foreground, t->group);
-	} else if (foreground > 0 && (getpgid(foreground) < 0 || tcgetpgrp(t->fd) != foreground)) {
-		/* A group without its leader may be of our job. The command asks again. */
-		(void)usleep(RETRY_US);
-	} else if (!stop(0, number)) {
+	} else if (!await_leaderless(t, foreground) && !stop(0, number)) {
 		/* The terminal is out of reach, and the command would only stop again. */
 		(void)raise(SIGSTOP);
 	}

@@ -12,6 +12,8 @@ struct terminal {
 	pid_t group;    /* of the command */
 	pid_t sentinel; /* our child in that group, or 0; stops when a member needs the terminal */
 	bool ctrl_c;    /* has reached that group and not ours; known once the sentinel has ended */
+	pid_t awaited;  /* the group without a leader that had the terminal last ... */
+	unsigned retries; /* ... and how often we have waited for it */
 };
 
 void terminal_open(struct terminal *t, pid_t group);
@@ -22,6 +24,6 @@ void terminal_close(struct terminal *t);
 
 /* Signal @number has stopped the command. Hands the terminal over if the command needs it and we
  * have it; else stops our job until the shell resumes it. True: the command has to be resumed. */
-bool terminal_follow_stop(const struct terminal *t, int number);
+bool terminal_follow_stop(struct terminal *t, int number);
 /* Stops this process as Ctrl-Z does. Returns at once where no shell could resume it. */
 void terminal_suspend(void);
