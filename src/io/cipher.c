@@ -35,6 +35,8 @@ bool cipher_begin(struct conn *c, struct tls *tls)
 	buf_init(&c->sending, 0);
 	list_init(&s->awake);
 	c->cipher = s;
+	if (c->link.kind == LINK_CLIENT && tls_socket_failed(tls))
+		conn_unheard(c);
 	return true;
 }
 

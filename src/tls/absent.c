@@ -152,6 +152,11 @@ void tls_detach(struct tls *t)
 {
 }
 
+bool tls_socket_failed(const struct tls *t)
+{
+	return false;
+}
+
 void tls_bring(struct tls *t, const void *p, size_t n)
 {
 }

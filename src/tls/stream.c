@@ -92,6 +92,11 @@ void tls_detach(struct tls *t)
 	t->fd = -1;
 }
 
+bool tls_socket_failed(const struct tls *t)
+{
+	return t->error != 0;
+}
+
 void tls_bring(struct tls *t, const void *p, size_t n)
 {
 	CHECK(t->fd < 0 && (t->in_bytes == 0 || n == 0));

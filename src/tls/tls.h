@@ -131,6 +131,9 @@ const char *tls_node_why(struct tls *t);
 
 /* From now on the socket is the owner's alone. After the handshake. */
 void tls_detach(struct tls *t);
+/* The socket failed before that, and will not say so again. The handshake succeeds all the same if
+ * only the session ticket was not sent. */
+bool tls_socket_failed(const struct tls *t);
 /* What has come; it has to stay until tls_read() has returned -EAGAIN, or nothing (@n 0) takes its
  * place. */
 void tls_bring(struct tls *t, const void *p, size_t n);

@@ -12,13 +12,14 @@ import shutil
 import signal
 import socket
 import ssl
+import struct
 import subprocess
 import threading
 import time
 
 from certs import FAR_AHEAD, LONG_AGO, Certs
 from harness import (LOCKERD, PATIENT, Client, Closed, Cluster, Node, RespError, TestCase, as_map,
-                     eventually, free_address, main)
+                     encode, eventually, free_address, main)
 from shells import Shell, redis
 from test_other_clients import HERE, NPM, missing
 
@@ -87,6 +88,29 @@ class TlsCase(TestCase):
         cluster = TlsCluster(self.certs, n, **options)
         self.addCleanup(cluster.abandon)
         return cluster
+
+
+class Resets(TlsCase):
+    def test_behind_the_handshake(self) -> None:
+        """Danger: only the send of the session ticket sees the reset, and a client that is gone gets the lock."""
+        with self.cluster() as cluster, cluster[1].client() as living:
+            self.granted(living.cmd("LOCK", "held", "gone", 60000))
+            received, to_send = ssl.MemoryBIO(), ssl.MemoryBIO()
+            tls = context(self.certs("ca.crt")).wrap_bio(received, to_send, server_hostname=OWN_HOST)
+            with Client(cluster[1].tls_address).sock as sock:
+                while tls.version() is None:
+                    try:
+                        tls.do_handshake()
+                    except ssl.SSLWantReadError:
+                        sock.sendall(to_send.read())
+                        self.assertTrue(received.write(sock.recv(65536)))
+                tls.write(encode("LOCK", "k", "gone", 60000, "WAIT", 60000) + encode("RELEASE", "held", "gone"))
+                cluster[1].pause()
+                sock.sendall(to_send.read())
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            cluster[1].resume()
+            eventually(lambda: living.cmd("READ", "held") is None, "its RELEASE is served")
+            self.assertIsNone(living.cmd("READ", "k"))
 
 
 class OtherClients(TlsCase):
