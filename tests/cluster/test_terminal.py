@@ -126,11 +126,12 @@ class Jobs(ClusterCase):
         line = "seq 40 | xargs -P4 -I{} " + self.locked("stty -F /dev/tty echo", "{}")
         self.terminal().type(line + "; echo went on $?\n", "went on 0")
 
-    def test_the_group_that_has_the_terminal_is_gone_for_good(self) -> None:
+    def test_a_pipeline_without_its_leader_has_the_terminal(self) -> None:
         """Danger: the command waits for the terminal for ever, and its lock is extended."""
-        killed = self.locked("sh -c 'stty sane; kill -9 $PPID'", "killed")
-        script = f"{killed}; sleep 1; {self.locked('stty sane')}; true"
-        self.terminal().type(shlex.join(["bash", "-c", script]) + "\n", "Stopped")
+        terminal = self.terminal()
+        terminal.type(f"(sleep 1; exec {self.locked(ECHO)}) & true | sleep 1000\n", "running\r\n")
+        job = pathlib.Path(f"/proc/{int(terminal.screen.split(b'[1] ')[1].split()[0])}/stat")
+        eventually(lambda: ") T " in job.read_text(encoding="ascii"), "the job stops")
 
     def test_in_the_background(self) -> None:
         terminal = self.terminal()
