@@ -54,11 +54,18 @@ static int take_words(
 	return 0;
 }
 
+/* @before: NULL if the node did not tell. */
 static void warn_of_other_members(struct locker_client *c, const struct cluster_view *before)
 {
 	static struct cluster_view now;
 
-	if (!change_look(c, &now) || cluster_view_same_members(before, &now))
+	if (!before || !change_look(c, &now)) {
+		(void)fputs("locker: warning: cannot tell whether the members have changed, too: "
+			    "see locker nodes\n",
+			stderr);
+		return;
+	}
+	if (cluster_view_same_members(before, &now))
 		return;
 	(void)fputs("locker: warning: the members have changed, too: any change may finish a step "
 		    "that had failed halfway. Check them before you restart a node:\n",
@@ -114,8 +121,8 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 	} else {
 		puts("done: write it into the options of all nodes, too");
 	}
-	if (knows_members)
-		warn_of_other_members(c, &before);
+	if (knows_members || status == STATUS_DONE)
+		warn_of_other_members(c, knows_members ? &before : NULL);
 	reply_free(&r);
 	(void)locker_client_free(c);
 	return status;

@@ -3,6 +3,7 @@
 master from the first one on."""
 import os
 import subprocess
+import tempfile
 import time
 
 from harness import LOCKER_CLI, PATIENT, Cluster, RespError, TestCase, as_map, eventually, main
@@ -116,6 +117,15 @@ class MaxLease(TestCase):
                                   text=True, check=True).stdout
             self.assertEqual(f"# the state file has max-lease {RAISED}" in said, told, said)
         cluster.close()
+
+    def test_by_a_user_who_may_not_see_the_members(self) -> None:
+        """Danger: no warning is taken for no change of the members."""
+        with tempfile.NamedTemporaryFile(buffering=0) as users:
+            users.write(b"user default on nopass +@admin\n")
+            with Cluster(1, start=False, acl_file=users.name, **OPTIONS) as cluster:
+                words = ("--node", cluster[1].start().address, "nodes", "set", "--max-lease", "15s", "--yes")
+                done = subprocess.run([LOCKER_CLI, *words], capture_output=True, text=True, timeout=90, check=True)
+        self.assertIn("cannot tell whether the members have changed", done.stderr)
 
     def test_by_the_program(self):
         """`locker nodes set --max-lease`, in any unit, and never without being told to."""
