@@ -29,7 +29,8 @@
  * later one waits for an automatic extension and is else refused with LOCKER_USAGE. A client has
  * one thread of its own, which keeps locks extended and calls back; or none, where the caller's
  * loop does that (own_loop). After fork() the child must not use a client of its parent. A thread
- * must not be cancelled inside these functions.
+ * must not be cancelled inside these functions. A program that uses OpenSSL itself frees its TLS
+ * clients before exit(), which takes OpenSSL from their threads.
  *
  * CALLBACKS come one at a time, on the client's thread, or inside locker_process() and the blocking
  * functions where the client has none. Inside one, everything may be called but the functions that

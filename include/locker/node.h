@@ -35,7 +35,8 @@
  * live in one process, each with its own `peer-listen`, and its own `state-dir` or `id` if it keeps
  * a state file. After fork() the child must not use a node of its parent. If the parent dies,
  * a child that has not called exec() keeps its ports and state file from the next start. A thread
- * must not be cancelled inside these functions: locker_node_stop() ends their waits.
+ * must not be cancelled inside these functions: locker_node_stop() ends their waits. A program that
+ * uses OpenSSL itself frees its nodes before exit(), which takes OpenSSL from their threads.
  *
  * CALLBACKS of commands come on the threads that serve the locks: until one returns, the node
  * answers nobody else who asks for the same part of the keys, other nodes included, and it may miss
