@@ -1,5 +1,6 @@
 #include "terminal.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -128,10 +129,30 @@ static pid_t parent_of(pid_t pid)
 	return rest && strlen(rest) > 3 ? (pid_t)strtol(rest + 3, NULL, 10) : 0;
 }
 
+/* The leader, or else any member; 0 if there is none. `locker run` adopts what its command leaves.
+ */
+static pid_t member_of(pid_t group)
+{
+	if (group <= 0 || getpgid(group) >= 0)
+		return group;
+	DIR *all = opendir("/proc");
+	pid_t member = 0;
+
+	if (!all)
+		return 0;
+	for (const struct dirent *e; member == 0 && (e = readdir(all)) != NULL;) {
+		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
+		if (pid > 0 && getpgid(pid) == group)
+			member = pid;
+	}
+	(void)closedir(all);
+	return member;
+}
+
 /* Our own group, or that of a command which another `locker run` of the same script has started. */
 static bool is_of_our_job(pid_t group)
 {
-	for (pid_t pid = group; pid > 0; pid = parent_of(pid))
+	for (pid_t pid = member_of(group); pid > 0; pid = parent_of(pid))
 		if (getpgid(pid) == getpgrp())
 			return true;
 	return group == getpgrp();

@@ -121,6 +121,13 @@ class Jobs(ClusterCase):
         script = f"{first} | (read line; {second}; echo went on $?)"
         self.terminal().type(shlex.join(["bash", "-c", script]) + "\n", "went on 0")
 
+    def test_what_a_command_of_the_script_left_has_the_terminal(self) -> None:
+        """The same, during the --kill-grace of the first one."""
+        first = self.locked("sh -c 'stty sane; trap \"\" TERM; (sleep 0.3; echo; sleep 50) &'")
+        second = self.locked("stty -F /dev/tty sane", "second")
+        script = f"{first} | (read line; {second}; echo went on $?)"
+        self.terminal().type(shlex.join(["bash", "-c", script]) + "\n", "went on 0")
+
     def test_many_commands_of_one_script_need_the_terminal(self) -> None:
         """The same, where the group that has the terminal has just ended."""
         line = "seq 40 | xargs -P4 -I{} " + self.locked("stty -F /dev/tty echo", "{}")
