@@ -36,6 +36,7 @@ static void take_node(struct cluster_view *c, const struct resp_value *v)
 	n->links = field_int(v, "links", 0);
 	n->tls = field_int(v, "tls", 0);
 	n->missed = field_int(v, "missed", 0) != 0;
+	n->late = field_int(v, "late", 0) != 0;
 	n->epoch = field_int(v, "epoch", 0);
 	n->slots_in_sync = field_int(v, "slots-in-sync", -1);
 	n->lag_ms = field_int(v, "lag-ms", -1);
@@ -155,6 +156,11 @@ void cluster_view_print(FILE *f, const struct cluster_view *c)
 		if (c->nodes[i].remaining_ms > 0)
 			fprintf(f, "\nnode %u: %s for %s more at most\n", c->nodes[i].id,
 				c->nodes[i].state, left);
+		if (c->nodes[i].late)
+			fprintf(f,
+				"\nnode %u: its link is too slow or silent; late messages do not "
+				"count\n",
+				c->nodes[i].id);
 	}
 	if (c->steps > 0)
 		fprintf(f, "\nchange: step %" PRId64 " of %" PRId64 ", %s\n", c->step, c->steps,

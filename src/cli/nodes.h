@@ -16,6 +16,7 @@ struct node_view {
 	char version[24];
 	int64_t links, tls;    /* connections; of them, those that speak TLS */
 	bool missed;           /* its messages were lost, or came too late */
+	bool late;             /* it is linked, and its messages do not come in time */
 	int64_t epoch;         /* that it acts by; 0 or less: not known */
 	int64_t slots_in_sync; /* -1: not told */
 	int64_t lag_ms;        /* of a replica's copy; -1: none */
@@ -36,8 +37,8 @@ struct cluster_view {
 /* Take a reply of NODES in; false: that is none. Texts are cut to their room, and what is no
  * printable ASCII becomes '?'. */
 bool cluster_view_take(struct cluster_view *ret, const struct resp_value *reply);
-/* A line about the cluster, a table of its nodes, and a line about the change that runs and about
- * how long a start takes yet. */
+/* A line about the cluster, a table of its nodes, and lines about the change that runs, about
+ * how long a start takes yet, and about late nodes. */
 void cluster_view_print(FILE *f, const struct cluster_view *c);
 bool cluster_view_same_members(const struct cluster_view *a, const struct cluster_view *b);
 /* NULL: nothing is known of @id. */

@@ -272,6 +272,25 @@ static unsigned print_warnings(FILE *f, const struct row *rows, unsigned n, bool
 	return lines;
 }
 
+/* Names the peers whose messages reach @t too late. Returns the number of lines. */
+static unsigned print_late(FILE *f, const struct told *t, bool red)
+{
+	bool any = false;
+
+	for (unsigned i = 0; t && i < t->view.n_nodes; i++) {
+		if (!t->view.nodes[i].late)
+			continue;
+		if (!any)
+			fprintf(f, "%snode %u: links too slow or silent, from", red ? RED : "",
+				t->id);
+		fprintf(f, " %u", t->view.nodes[i].id);
+		any = true;
+	}
+	if (any)
+		fprintf(f, "%s\n", red ? PLAIN : "");
+	return any;
+}
+
 static void print_hottest(FILE *f, const struct watched *all, bool lines, unsigned max)
 {
 	static const struct column of_keys[] = {{"ops/s", true}, {"hot keys", false}};
@@ -313,6 +332,8 @@ void top_text(FILE *f, const struct watched *all, unsigned rows)
 	/* Two heads, and a blank before each. */
 	unsigned used = 2 + 1 + n + print_silent(f, all) + 4;
 	used += print_warnings(f, nodes, n, rows > 0);
+	for (unsigned i = 0; i < n; i++)
+		used += print_late(f, nodes[i].told, rows > 0);
 	if (rows > 0 && used + 2 * KEYS_SHOWN > rows)
 		max = rows > used ? (rows - used) / 2 : 0;
 	max = max < KEYS_SHOWN_LEAST ? KEYS_SHOWN_LEAST : max;

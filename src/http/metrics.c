@@ -152,6 +152,8 @@ static const struct row node_rows[] = {
 	{"epoch", "locker_peer_membership_epoch", "", "Epoch by which the other node acts."},
 	{"links", "locker_peer_links", "", "Connections to the other node that are up."},
 	{"tls", "locker_peer_tls_links", "", "Of them, those that speak TLS."},
+	{"late", "locker_peer_late", "",
+		"1 while the other node is linked, and its messages do not come in time."},
 	{"slots-voting", "locker_peer_slots_voting", "", "Slots in which the other node votes."},
 	{"slots-in-sync", "locker_peer_slots_in_sync", "",
 		"Slots in sync with the present masters; of a replica: copied."},

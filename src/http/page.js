@@ -94,6 +94,7 @@ function say(kind, text, more) {
 
 function showVerdict(state) {
 	const down = state.nodes.nodes.filter((n) => n.state === "down" && n.role !== "nonmember");
+	const late = state.nodes.nodes.filter((n) => n.late && n.role !== "nonmember");
 	const took = span(state.probe.ms);
 	let kind = "good";
 	if (!state.ready) {
@@ -105,6 +106,9 @@ function showVerdict(state) {
 	} else if (down.length > 0) {
 		kind = "warn";
 		say(kind, "Locks are granted, but " + down.map((n) => "node " + n.id).join(" and ") + (down.length > 1 ? " are" : " is") + " down.", "A lock takes " + took + ".");
+	} else if (late.length > 0) {
+		kind = "warn";
+		say(kind, "Locks are granted, but messages of " + late.map((n) => "node " + n.id).join(" and ") + " come too late.", "A lock takes " + took + ".");
 	} else {
 		say(kind, "Locks are granted.", "A lock takes " + took + ".");
 	}
@@ -142,6 +146,7 @@ function showFigures(state) {
 }
 
 function nodeState(n, slots) {
+	if (n.late && n.state !== "down") return {text: n.state + ", late", kind: "warn"};
 	if (n.state === "active" || n.state === "nonmember") return n.state;
 	if (n.state === "down") return {text: "down" + (n["since-ms"] >= 0 ? " for " + span(n["since-ms"]) : ""), kind: "bad"};
 	const ready = n.role === "replica" ? n["slots-in-sync"] : n["slots-voting"];

@@ -18,7 +18,7 @@ import unittest
 
 import browser
 import metrics_text
-from harness import (LOCKERD, Cluster, TestCase, as_map, background, eventually, free_address,
+from harness import (LOCKER_CLI, LOCKERD, Cluster, TestCase, as_map, background, eventually, free_address,
                      main)
 from networks import ProxiedCluster
 
@@ -302,6 +302,23 @@ class Start(TestCase):
             cluster.rule(links, {"delay": [0, 0]})
             await_ready(3, 200, "3 of 3 masters vote")
 
+    def test_metrics_and_programs_name_a_late_master(self) -> None:
+        """Danger: all three masters look well, and two of them have no third to rely on."""
+        with ProxiedCluster(3, threads=2, attempt_time=500) as cluster:
+            give_http(cluster)
+            cluster.start()
+
+            def warnings() -> tuple[float | None, bool, bool]:
+                nodes, top = (subprocess.run([LOCKER_CLI, "--node", cluster[1].address, *words], capture_output=True,
+                                             text=True, timeout=60, check=True).stdout
+                              for words in (["nodes"], ["top", "--once", "--interval", "100ms"]))
+                return (scrape(cluster[1]).get(("locker_peer_late", "peer=3")),
+                        "node 3: its link is too slow" in nodes, "node 1: links too slow or silent, from 3" in top)
+
+            for delay_ms, expected in ((0, (0, False, False)), (700, (1, True, True)), (0, (0, False, False))):
+                cluster.rule([(3, 1), (1, 3)], {"delay": [delay_ms, delay_ms]})
+                eventually(lambda wanted=expected: warnings() == wanted, f"the warnings are {expected}")
+
     def test_not_ready_while_it_stops(self):
         """A master with a young lock lingers, here for 17 s. A load balancer is to know at once."""
         with Cluster(3, start=False, attempt_time=10000) as cluster:
@@ -448,6 +465,16 @@ class Page(TestCase):
     def shows(self, selector, text):
         """Wait until it does; a test loads the page once."""
         eventually(lambda: text in self.page.text(selector), f"{selector} has {text!r}")
+
+    def test_a_late_master(self) -> None:
+        with ProxiedCluster(3, attempt_time=500) as cluster:
+            give_http(cluster)
+            cluster.start()
+            self.page.open(f"http://{cluster[1].options['http']}/")
+            self.shows("#verdict", "Locks are granted.")
+            cluster.rule([(3, 1), (1, 3)], {"delay": [700, 700]})
+            self.shows("#verdict", "messages of node 3 come too late")
+            self.shows("#nodes", "active, late")
 
     def test_page(self):
         page = self.page

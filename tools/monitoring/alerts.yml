@@ -41,6 +41,14 @@ groups:
           summary: "{{ $labels.instance }} has no link to node {{ $labels.peer }}"
           description: "Where both nodes are up, the network between their --peer-listen addresses is broken."
 
+      - alert: LockerPeerLate
+        expr: avg_over_time(locker_peer_late[5m]) > 0.5
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "messages of node {{ $labels.peer }} reach {{ $labels.instance }} too late"
+          description: "The link is up, but too slow for --attempt-time. Late votes do not count."
+
       - alert: LockerReplicaLags
         expr: locker_replica_lag_seconds > 10
         for: 2m

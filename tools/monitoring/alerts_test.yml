@@ -9,6 +9,7 @@ tests:
       - {series: 'locker_probe_success{job="locker", instance="a"}', values: '0x80'}
       - {series: 'locker_ready{job="locker", instance="a"}', values: '0x80'}
       - {series: 'locker_peer_up{job="locker", instance="a", peer="2"}', values: '0x80'}
+      - {series: 'locker_peer_late{job="locker", instance="a", peer="3"}', values: '1x72 0 1x6'}
       - {series: 'locker_replica_lag_seconds{job="locker", instance="a"}', values: '20x80'}
       - {series: 'locker_operations_failed_total{job="locker", instance="a", reason="no_quorum"}', values: '0+3x80'}
       - {series: 'locker_commands_total{job="locker", instance="a"}', values: '0+100x80'}
@@ -31,6 +32,7 @@ tests:
           - {labels: '{alertname="LockerGrantsNothing"}', value: 1}
           - {labels: '{alertname="LockerNotReady"}', value: 1}
           - {labels: '{alertname="LockerPeerUnlinked"}', value: 1}
+          - {labels: '{alertname="LockerPeerLate"}', value: 1}
           - {labels: '{alertname="LockerReplicaLags"}', value: 1}
           - {labels: '{alertname="LockerOperationsFail"}', value: 1}
           - {labels: '{alertname="LockerGrantsSlow"}', value: 1}
@@ -49,6 +51,7 @@ tests:
       - {series: 'locker_probe_success{job="locker", instance="a"}', values: '1x10 _ _ 0 1x70'}
       - {series: 'locker_ready{job="locker", instance="a"}', values: '1x10 _ _ 0 1x70'}
       - {series: 'locker_peer_up{job="locker", instance="b", peer="1"}', values: '1x10 0 0 1x70'}
+      - {series: 'locker_peer_late{job="locker", instance="b", peer="1"}', values: '0x9 1 0x72'}
       - {series: 'locker_commands_total{job="locker", instance="a"}', values: '0+100x80'}
       - {series: 'locker_operations_failed_total{job="locker", instance="a", reason="no_quorum"}', values: '0x80'}
       - {series: 'locker_limit_hits_total{job="locker", instance="a", limit="clients"}', values: '0x80'}
