@@ -126,6 +126,8 @@ struct state;
  * or constants. */
 int config_fits_state(const struct config *c, const struct state *found, const char *path,
 	char *why, size_t why_bytes);
+/* The same of a file without bytes. With --new-cluster the node would vote at once. */
+int config_fits_empty_file(const struct config *c, const char *path, char *why, size_t why_bytes);
 /* The same of the file that a start would find, if this user may read it. A node may be using it.
  * Where the file wins over an option, @out gets a comment.
  */

@@ -26,6 +26,18 @@ int config_fits_state(const struct config *c, const struct state *found, const c
 	return state_check(&said, found, path, why, why_bytes);
 }
 
+int config_fits_empty_file(const struct config *c, const char *path, char *why, size_t why_bytes)
+{
+	if (!c->new_cluster)
+		return 0;
+	(void)snprintf(why, why_bytes,
+		"%s is empty: it was emptied, or the machine lost power at the very first start. "
+		"Remove it. If this cluster has never granted a lock, start again; if it has, "
+		"start without --new-cluster, so that the node asks the others before it votes",
+		path);
+	return -EINVAL;
+}
+
 int config_check_state(const struct config *c, FILE *out, char *why, size_t why_bytes)
 {
 	char path[CONFIG_STATE_PATH_BYTES];
@@ -38,6 +50,8 @@ int config_check_state(const struct config *c, FILE *out, char *why, size_t why_
 	if (!has_file)
 		return 0;
 	int r = state_file_peek(path, &found, why, why_bytes);
+	if (r == STATE_EMPTIED)
+		return config_fits_empty_file(c, path, why, why_bytes);
 	if (r != STATE_LOADED)
 		return r < 0 ? r : 0;
 	r = config_fits_state(c, &found, path, why, why_bytes);

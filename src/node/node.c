@@ -151,14 +151,9 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 	if (r < 0)
 		return r;
 	n->has_file = true;
-	if (r == STATE_EMPTIED && n->cfg.new_cluster)
-		return fail(-EINVAL, why, why_bytes,
-			"%s is empty: it was emptied, or the machine lost power at the very first "
-			"start. Remove it. If this cluster has never granted a lock, start again; "
-			"if "
-			"it has, start without --new-cluster, so that the node asks the others "
-			"before it votes",
-			n->file.path);
+	if (r == STATE_EMPTIED &&
+		config_fits_empty_file(&n->cfg, n->file.path, why, why_bytes) != 0)
+		return -EINVAL;
 	if (r == STATE_EMPTIED)
 		log_warn("%s is empty: what was in it is lost", n->file.path);
 	if (r != STATE_LOADED)

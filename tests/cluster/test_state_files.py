@@ -119,6 +119,10 @@ class Damaged(Case):
         node, good = self.damage()
         write(state_path(node), b"")
         self.refused(node, state_path(node), "is empty", "without --new-cluster")
+        for new_cluster, status in ((True, 2), (False, 0)):
+            check = subprocess.run([*node.command(new_cluster=new_cluster), "--check-config"], capture_output=True,
+                                   text=True, timeout=60, check=False)
+            self.assertEqual((check.returncode, "is empty" in check.stderr), (status, new_cluster))
         node.start(new_cluster=False)
         self.assertIn("what was in it is lost", node.log())
         self.assertIn("quarantine", node.log())
