@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import time
+from collections.abc import Callable
 
 from harness import LOCKER_CLI, Closed, Cluster, Node, RespError, TestCase, as_map, eventually, main, node_rows
 from load import OPTIONS, Keeper, Load, agreed, in_background, say
@@ -435,6 +436,20 @@ class BadInput(Case):
                 node.process = None
 
 
+def agree_after(event: Callable[[], object], *words: str) -> tuple[int, bytes]:
+    """Run locker, and let @event happen between its plan and the answer y. Returns status and stderr."""
+    ours, theirs = pty.openpty()
+    with (subprocess.Popen([LOCKER_CLI, *words], stdin=theirs, stdout=subprocess.PIPE,
+                           stderr=subprocess.PIPE) as process, open(ours, "wb", 0) as keyboard):
+        os.close(theirs)
+        assert process.stdout is not None
+        process.stdout.readline()  # the plan is made
+        event()
+        keyboard.write(b"y\n")
+        errors = process.communicate(timeout=60)[1]
+    return process.returncode, errors
+
+
 class CommandLine(Case):
     def test_a_table_a_preview_and_a_change(self):
         cluster = self.cluster_of()
@@ -502,18 +517,21 @@ class CommandLine(Case):
         cluster = self.cluster_of(1)
         cluster.add_node()
         cluster.add_node()
-        ours, theirs = pty.openpty()
         words = ("--node", cluster[1].address, "nodes", "set", "--masters", "1", "--replicas", "3")
-        with (subprocess.Popen([LOCKER_CLI, *words], stdin=theirs, stdout=subprocess.PIPE,
-                               stderr=subprocess.PIPE) as process, open(ours, "wb", 0) as keyboard):
-            os.close(theirs)
-            assert process.stdout is not None
-            process.stdout.readline()  # the plan is made
-            self.assertEqual(cluster.set_nodes((1, 2)), b"OK")
-            keyboard.write(b"y\n")
-            self.assertIn(b"have changed since the plan was shown", process.communicate(timeout=60)[1])
-        self.assertEqual(process.returncode, REFUSED)
+        status, errors = agree_after(lambda: self.assertEqual(cluster.set_nodes((1, 2)), b"OK"), *words)
+        self.assertIn(b"have changed since the plan was shown", errors)
+        self.assertEqual(status, REFUSED)
         agreed(cluster.nodes[:2], (1, 2))
+        cluster.close()
+
+    def test_the_node_dies_while_the_question_waits(self) -> None:
+        """Danger: the operator cannot tell whether the members have changed."""
+        cluster = self.cluster_of(3)
+        status, errors = agree_after(cluster[1].kill, "--node", cluster[1].address, "nodes", "set", "--masters", "2,3")
+        self.assertIn(b"nothing was changed", errors)
+        self.assertEqual(status, UNSURE)
+        cluster[1].start()
+        agreed(cluster.nodes, (1, 2, 3))
         cluster.close()
 
 
