@@ -94,6 +94,8 @@ static bool look(struct watch *w)
 	if (!w->reply.value)
 		return false;
 	(void)cluster_view_take(&w->fresh.view, w->reply.value);
+	if (!w->all->wants_hot)
+		return true;
 	ask_node(w, "HOT", "COUNT", "32");
 	if (!w->reply.value)
 		return false;

@@ -60,6 +60,7 @@ struct watched {
 	int news_fd; /* readable: somebody is through */
 	pthread_mutex_t mutex;
 	pthread_cond_t wake;
+	bool wants_hot; /* also ask for the busiest keys; set before watch_start() */
 	unsigned round;
 	unsigned n;
 	struct watch v[WATCHED_MAX];

@@ -106,6 +106,15 @@ class NodesCheck(Checking):
                     self.assertEqual(status, NOT_NOW)
                     self.assertInTime(reason in text, f"heartbeats, or the reason is wrong: {text}")
 
+    def test_it_does_not_ask_for_hot_keys(self) -> None:
+        """Danger: HOT costs a far operator a third of the short look, and counts as denied to a user with few keys."""
+        address = free_address()
+        with Cluster(3) as cluster, socket.create_server(split(address)) as listener, cluster[3].client() as third:
+            self.agrees(cluster)
+            join = background(relay, listener, third.sock, b"$3\r\nHOT\r\n", b"$4\r\nQUIT\r\n", 0)
+            self.says(DONE, "may stop", f"{cluster[1].address},{cluster[2].address},{address}", "--wait", "10s")
+            join()
+
     def test_an_address_that_hangs_leaves_no_old_verdict(self) -> None:
         host, port = free_address().split(":")
         with Cluster(3) as cluster, socket.create_server((host, int(port))) as silent:
