@@ -276,7 +276,7 @@ enum mutant {
 	MUTANT_HEAL_NEAREST,     /* a repair keeps to the lock of the first answer */
 	MUTANT_HEAL_LATEST,      /* ... or gives up if too few have the latest one */
 	MUTANT_HEAL_DEMOTED,     /* a master that becomes a replica keeps its repairs */
-	MUTANT_VERIFY_FORGETS,   /* only an answer with another lock begins a repair */
+	MUTANT_VERIFY_FORGETS,   /* a repair does not wait for the verification of a copy */
 	MUTANT_STICKY_STAYS,     /* a master with a lone promise refuses renewals for ever */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
 	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
@@ -285,6 +285,7 @@ enum mutant {
 	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
+	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
 	MUTANT_HEAL_UNADOPTED,   /* ... or keeps a promise that another master has as a lock */
 	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_HEAL_UNASKED,     /* one report of a comparison stops the vote on a key */

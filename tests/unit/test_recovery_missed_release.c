@@ -56,9 +56,44 @@ static void doubt_of_another_master_confirms_no_copy(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 has missed a release and the next grant. Its old copy ends after it has met the new
+ * lock in a comparison, and before an answer to the verification. Danger: no repair begins, and
+ * the holder loses its lock with the next restart. */
+static void old_copy_ends_after(unsigned ms)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", 60000);
+	fixture_run_ms(f, 1500);
+	fixture_lose(f, 1, 3, MSG_TRYLOCK);
+	fixture_lose(f, 1, 3, MSG_CONFIRM);
+	fixture_delay(f, 1, 3, MSG_RELEASE);
+	fixture_delay_reply(f, 0, 3, MSG_READ);
+	assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "old")));
+	fixture_lock_ok(f, 1, "k", "new", 60000);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, ms);
+	fixture_assert_copy(f, 3, "k", "old");
+	fixture_let_go_of(f, MSG_RELEASE);
+	fixture_let_go(f);
+	fixture_run_ms(f, 2000);
+	fixture_crash(f, 2);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "new", 60000)), OUT_OK);
+	fixture_free(f);
+}
+
+static void old_copy_hides_no_lock_from_a_comparison(void **state)
+{
+	(void)state;
+	old_copy_ends_after(10);
+	old_copy_ends_after(600);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(missed),
-		cmocka_unit_test(doubt_of_another_master_confirms_no_copy)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(missed),
+		cmocka_unit_test(old_copy_hides_no_lock_from_a_comparison),
+		cmocka_unit_test(doubt_of_another_master_confirms_no_copy),
+	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

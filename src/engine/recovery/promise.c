@@ -35,7 +35,6 @@ static struct probe *probe_of(struct engine *e, struct lease *l, uint32_t ref)
 	p->uid = lease_uid(l);
 	p->lease = ref;
 	p->good = p->holds = 0;
-	p->other = false;
 	p->round = (p->round + 1) & 0xfffff;
 	return p;
 }
@@ -297,8 +296,7 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	if (!without || !sealed)
 		return; /* SHADOW and RESYNC say nothing; a holder settles it by holding */
 	p->good |= (uint16_t)(1u << from_index);
-	p->other |= m->verdict == VERDICT_LIVE;
-	if (p->other) /* this entry may have kept a repair from beginning */
+	if (m->verdict == VERDICT_LIVE) /* this entry may have kept a repair from beginning */
 		repair_later(e, hash_bytes(lease_key(l)), lease_key(l));
 	if (count_bits(p->good) < e->masters.blocking)
 		return;

@@ -297,6 +297,15 @@ static bool worth_it(const struct engine *e, const struct sync_entry *s)
 	       s->remaining_ns + s->held_ns >= e->wait_ns + e->attempt_ns * 3 / 4;
 }
 
+/* This master has a copy of an earlier lock. Its verification alone would start no repair if a
+ * RELEASE came before the answers. */
+static void repair_behind_copy(struct engine *e, uint64_t hash, uint32_t ref)
+{
+	if (!(lease_at(e, ref)->flags & LEASE_VERIFY))
+		lease_verify(e, ref);
+	repair_later(e, hash, lease_key(lease_at(e, ref)));
+}
+
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 {
 	CHECK_SLOW(slot_votes(e, slot_of(e, hash)));
@@ -308,8 +317,11 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		return;
 	}
 	uint32_t ref = lease_find(e, hash, s->key);
-	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref)))
+	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref))) {
+		if (!promised && s->uid.n > lease_at(e, ref)->token)
+			repair_behind_copy(e, hash, ref);
 		return;
+	}
 	struct repair *h = repair_of(e, hash, s->key);
 	if (h != NULL && h->found.n == 0)
 		h->found = s->uid;
@@ -462,17 +474,22 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 	repair_free(e, h);
 }
 
-/* Not all could report, for their slots do not vote yet; or they differ about the lock. */
-static bool ask_later(struct engine *e, struct repair *h)
+static void put_off(struct engine *e, struct repair *h, uint64_t pause_ns)
 {
-	if (h->state != REPAIR_CHECK || !h->unsaid || ++h->tries == TRIES)
-		return false;
 	if (h->of_pass) /* the comparison does not wait for that */
 		recovery_repair_ended(e);
 	h->of_pass = false;
 	h->state = REPAIR_LATER;
 	h->uid = (struct ballot){0}; /* by then it may be another one */
-	again_at(e, h, e->now.slow_ns + (e->attempt_ns / LATER_PARTS << h->tries));
+	again_at(e, h, e->now.slow_ns + pause_ns);
+}
+
+/* Not all could report, for their slots do not vote yet; or they differ about the lock. */
+static bool ask_later(struct engine *e, struct repair *h)
+{
+	if (h->state != REPAIR_CHECK || !h->unsaid || ++h->tries == TRIES)
+		return false;
+	put_off(e, h, e->attempt_ns / LATER_PARTS << h->tries);
 	return true;
 }
 
@@ -534,6 +551,9 @@ static void repair_due(struct engine *e, struct repair *h)
 		h->rival = false; /* the lock may have ended during that wait */
 		if (ref == 0 || needs_repair(e, h, lease_at(e, ref)))
 			ask(e, h, REPAIR_CHECK);
+		else if (lease_at(e, ref)->flags &
+			 LEASE_VERIFY) /* the copy may be of a lock that is over */
+			put_off(e, h, e->attempt_ns / LATER_PARTS);
 		else
 			repair_free(e, h); /* here by now */
 		break;

@@ -78,7 +78,6 @@ struct probe {
 	uint64_t asked_ns; /* slow clock */
 	uint32_t lease;    /* arena reference, 0: free */
 	uint32_t round;
-	bool other;     /* a master holds another instance */
 	uint16_t good;  /* masters that are sealed and do not hold it */
 	uint16_t holds; /* masters that do */
 	uint32_t next_free;
