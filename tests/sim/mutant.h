@@ -180,14 +180,16 @@ enum mutant {
 	MUTANT_WAITER_STAYS,        /* a watcher whose time is over */
 	MUTANT_TURN_ANY,            /* 2.9: whoever stands at the home is called, in no order */
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
-	MUTANT_STAND_PUTS_OFF,      /* each repetition makes the queue owner look later */
-	MUTANT_STAND_NEXT,          /* a node's next waiter waits until the queue owner looks */
-	MUTANT_SHORT_STAYS,         /* a waiter whose lease outlasts no round keeps its place */
-	MUTANT_TURN_ONCE,           /* a lost TURN is repeated after T_att */
-	MUTANT_TRYLOCK_ONCE,        /* a waiter sits out an attempt whose messages were lost */
-	MUTANT_TRYLOCK_OF_WAITERS,  /* ... and so does a LOCK without WAIT, with its promises */
-	MUTANT_REPEAT_UNABORTED, /* a master that has refused cannot have voted on a repetition */
-	MUTANT_ABORT_UNNOTED,    /* an attempt passes for granted if no ABORT could be sent */
+	MUTANT_POLLER_PUTS_OFF, /* each attempt of another client puts off the look of the owner's
+				   waiter */
+	MUTANT_STAND_PUTS_OFF,  /* each repetition makes the queue owner look later */
+	MUTANT_STAND_NEXT,      /* a node's next waiter waits until the queue owner looks */
+	MUTANT_SHORT_STAYS,     /* a waiter whose lease outlasts no round keeps its place */
+	MUTANT_TURN_ONCE,       /* a lost TURN is repeated after T_att */
+	MUTANT_TRYLOCK_ONCE,    /* a waiter sits out an attempt whose messages were lost */
+	MUTANT_TRYLOCK_OF_WAITERS, /* ... and so does a LOCK without WAIT, with its promises */
+	MUTANT_REPEAT_UNABORTED,   /* a master that has refused cannot have voted on a repetition */
+	MUTANT_ABORT_UNNOTED,      /* an attempt passes for granted if no ABORT could be sent */
 	MUTANT_DOUBLE_UNNOTED, /* an attempt that all have refused is not remembered as given up */
 	MUTANT_QUERY_LATE,     /* a promise that is in a client's way is asked about no sooner */
 	MUTANT_QUERY_DIRECT,   /* ... or not by another master where a link has failed */

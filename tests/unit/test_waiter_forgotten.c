@@ -168,10 +168,31 @@ static void waiter_at_the_owner_hurries_its_slot(void **state)
 	fixture_free(f);
 }
 
+/* The queue owner lacks the lock, so its own waiter looks now and then. Another client there keeps
+ * trying with a lease that is too short to win. */
+static void poller_puts_off_no_look_of_the_owner(void **state)
+{
+	(void)state;
+	enum { HELD_MS = 1000, POLL_EVERY_MS = 20 };
+	const char *key = key_of_node_1();
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 2, 1, key, "holder", HELD_MS);
+	set_all_ways(f, 2);
+	uint64_t waiter = fixture_lock_wait(f, 1, key, "waiter", TTL_MS, WAIT_MS), poll = 0;
+	for (unsigned ms = 0; ms < HELD_MS + SERVED_MS; ms += POLL_EVERY_MS) {
+		fixture_run_ms(f, POLL_EVERY_MS);
+		if (poll == 0 || fixture_result(f, poll) != NULL)
+			poll = fixture_lock_idempotent(f, 1, key, "poller", 3, 0);
+	}
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(repeated_stands_do_not_put_off_the_turn),
+		cmocka_unit_test(poller_puts_off_no_look_of_the_owner),
 		cmocka_unit_test(noted_release_wakes_the_waiter),
 		cmocka_unit_test(refused_client_leaves_the_waiter_its_ticket),
 		cmocka_unit_test(waiter_that_lacks_its_own_vote_keeps_no_turn),

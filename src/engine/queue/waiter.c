@@ -264,7 +264,11 @@ void ticket_hand_over(struct engine *e, uint64_t hash, struct bytes key)
 void ticket_used(struct engine *e, const struct op *op)
 {
 	struct op *head = op->in_queue ? NULL : queue_head_of(e, op->hash, op_key(e, op));
-	if (head != NULL && head->state == OPS_LOCK_PARKED && !head->in_run)
+	if (head == NULL || head->state != OPS_LOCK_PARKED || head->in_run)
+		return;
+	/* As for the tickets of other nodes: repetitions must not put off a look. */
+	bool look_is_due = head->owner == e->cfg.self && head->looking && head->looks != 0;
+	if (!look_is_due)
 		lock_park(e, head, op->ttl_ms * NS_PER_MS);
 }
 
