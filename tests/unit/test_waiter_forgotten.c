@@ -188,10 +188,34 @@ static void poller_puts_off_no_look_of_the_owner(void **state)
 	fixture_free(f);
 }
 
+static bool is_for_the_hung_thread(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	(void)f;
+	(void)from;
+	return to == 1 && m->slot == hash_slot(hash_bytes(bytes_str(key_of_node_1())), 64);
+}
+
+/* Its other threads answer, so the queue owner never counts as silent. */
+static void waiter_does_without_a_hung_thread_of_the_owner(void **state)
+{
+	(void)state;
+	const char *key = key_of_node_1();
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 3, key, "holder", TTL_MS);
+	uint64_t waiter = fixture_lock_wait(f, 2, key, "waiter", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, 100);
+	f->lose = is_for_the_hung_thread;
+	assert_int_equal(fixture_await(f, fixture_release(f, 3, key, "holder")), OUT_OK);
+	fixture_run_ms(f, 1000);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(repeated_stands_do_not_put_off_the_turn),
+		cmocka_unit_test(waiter_does_without_a_hung_thread_of_the_owner),
 		cmocka_unit_test(poller_puts_off_no_look_of_the_owner),
 		cmocka_unit_test(noted_release_wakes_the_waiter),
 		cmocka_unit_test(refused_client_leaves_the_waiter_its_ticket),

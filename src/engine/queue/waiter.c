@@ -8,6 +8,8 @@ enum {
 	ASK_AGAIN_MS = 50,  /* STAND without an answer is first repeated after this, or ... */
 	ASK_AGAIN_RTTS = 4, /* ... so many round trips */
 	MOVES_MAX = 3,      /* where masters fall silent and speak again */
+	/* One thread of the queue owner hangs. A whole node would be silent before. */
+	UNANSWERED_MAX = 8,
 	REMIND_LOADS = 100, /* so that a thread sends a thousand reminders a second at most */
 };
 
@@ -127,6 +129,9 @@ bool ticket_look(struct engine *e, struct op *op)
 		return yields_on(e, op);
 	op->looking = false;
 	if (op->has_ticket && op->saw_end) {
+		op->unanswered = op->asked != op->answered ? op->unanswered + 1 : 0;
+		if (op->unanswered >= UNANSWERED_MAX)
+			return false;
 		ask_owner(e, op);
 	} else if (op->has_ticket) {
 		wait_for_turn(e, op);

@@ -140,19 +140,20 @@ struct op {
 			     has */
 	uint8_t owner;    /* LOCK WAIT: the queue owner that it has asked for a ticket; 0: none */
 	uint8_t owner_lost; /* tickets.lost of that node when it did */
-	uint8_t looks;    /* LOCK WAIT, where this node is the queue owner: as ticket.tries; 0: its
-			     timer is for a reminder */
-	uint8_t moves;    /* LOCK WAIT: to another queue owner, since its last attempt */
-	bool yields;      /* LOCK WAIT: it has taken a ticket before its first attempt */
-	uint8_t patience; /* LOCK: attempts since parking that waited in vain for a far master */
-	bool races;       /* op_race() */
-	bool trial;       /* the PREPARE of this round asks for no promise */
-	bool looking;     /* the timer is for that, and not for an attempt; ... */
-	uint8_t seen;     /* OBSERVE: what it was told last; of a lease uid, and b of the value */
-	uint64_t try_ns;  /* ... that is due then, fast clock */
-	uint64_t end_ns;  /* OBSERVE: when that lease was to end, once it is over; slow clock */
-	uint64_t held_ns; /* RELEASE: how long the lease had been held when it was found; 0: not
-			   * known */
+	uint8_t looks; /* LOCK WAIT, where this node is the queue owner: as ticket.tries; 0: its
+			  timer is for a reminder */
+	uint8_t moves; /* LOCK WAIT: to another queue owner, since its last attempt */
+	uint8_t unanswered; /* LOCK WAIT: READs in a row that the queue owner has not answered */
+	bool yields;        /* LOCK WAIT: it has taken a ticket before its first attempt */
+	uint8_t patience;   /* LOCK: attempts since parking that waited in vain for a far master */
+	bool races;         /* op_race() */
+	bool trial;         /* the PREPARE of this round asks for no promise */
+	bool looking;       /* the timer is for that, and not for an attempt; ... */
+	uint8_t seen;       /* OBSERVE: what it was told last; of a lease uid, and b of the value */
+	uint64_t try_ns;    /* ... that is due then, fast clock */
+	uint64_t end_ns;    /* OBSERVE: when that lease was to end, once it is over; slow clock */
+	uint64_t held_ns;   /* RELEASE: how long the lease had been held when it was found; 0: not
+			     * known */
 	/* From here on nothing is cleared for a new operation. */
 	uint8_t text[OP_TEXT_BYTES];
 };
