@@ -118,10 +118,26 @@ static void value_comes_from_the_one_master_of_today(void **state)
 	}
 }
 
+/* Danger: the learner doubts a lock that it could hold, and the next crash takes that. */
+static void empty_value_of_today_is_a_value(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(4, fixture_one_slot);
+	struct engine_members members = fixture_members(f, 1);
+	fixture_lock_missed_by(f, 2, LEARNER, "k", "", TTL_MS);
+	members = fixture_next(&members, 0, 4);
+	fixture_config_all(f, &members);
+	fixture_run_ms(f, NO_REPAIR_MS);
+	fixture_crash(f, 3);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 2, "k", "", TTL_MS)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lock_without_a_value_is_repaired),
+		cmocka_unit_test(empty_value_of_today_is_a_value),
 		cmocka_unit_test(stale_copy_does_not_pass_for_the_value),
 		cmocka_unit_test(value_comes_from_the_one_master_of_today),
 	};

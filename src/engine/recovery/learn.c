@@ -115,9 +115,10 @@ static bool may_be_released(const struct engine *e, const struct lease *l)
 static void hold(struct engine *e, const struct slot_job *j, uint64_t hash, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
-	/* No master has reported its value: the first release tells only written ones. */
+	/* No master has reported its value: the first release tells only written ones. It leaves
+	 * the name out, too. */
 	bool unknown = j->keeps && (l->flags & LEASE_REPORTED) && l->value_bytes == 0 &&
-		       lease_has_first_value(e, l);
+		       lease_has_first_value(e, l) && name_at(e, l->name).len == 0;
 	if (unknown || may_be_released(e, l)) {
 		lease_put_in_doubt(e, ref, lease_uid(l), l->end_ns);
 		repair_later(e, hash, lease_key(l));
