@@ -397,7 +397,7 @@ void engine_step(
 	struct engine *e, const struct engine_time *now, const struct event *ev, struct effects *fx)
 {
 	step_begins(e);
-	fx->n = 0;
+	fx->n = fx->watchers_left = 0;
 	e->out.fx = fx;
 	CHECK(now->slow_ns >= e->now.slow_ns && now->fast_ns >= e->now.fast_ns);
 	e->now = *now;
@@ -465,6 +465,8 @@ void engine_step(
 		break;
 	case EV_STOP:
 		e->stopping = true;
+		break;
+	case EV_GO_ON:
 		break;
 	}
 	ops_run(e);

@@ -234,6 +234,18 @@ class Observing(ClusterCase):
         self.assertEqual((len(message), message[0]), (5, b"observe"))
         return tuple(message[1:])
 
+    def test_a_crowd_sees_a_lock_that_is_released_at_once(self) -> None:
+        """Danger: one step tells some two dozen watchers, and the others look after the release."""
+        observers = [self.observer(3, self.key)[0] for _ in range(150)]
+        waiters = [self.connect(3) for _ in range(150)]
+        for waiter in waiters:
+            waiter.send("WAITFOR", self.key, 20000)
+        self.cluster[3].wait_waiters(len(waiters))
+        grant, _ = self.connect(1).pipeline([("LOCK", self.key, "v", 30000), ("RELEASE", self.key, "v")])
+        self.assertGranted(grant)
+        self.assertEqual({waiter.read() for waiter in waiters}, {b"v"})
+        self.assertEqual({(self.push(one)[1], self.push(one)[1]) for one in observers}, {(b"granted", b"released")})
+
     def test_a_life_seen_from_every_node(self):
         key = self.key.encode()
         watchers = []

@@ -517,6 +517,7 @@ void shard_event(struct world *w, unsigned id, const struct event *ev)
 	case EV_CONFIG:
 	case EV_SETTLED:
 	case EV_STOP:
+	case EV_GO_ON:
 		break;
 	}
 	shard_loop(w, id);

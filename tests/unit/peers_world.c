@@ -25,7 +25,7 @@ struct engine *engine_init(
 void engine_step(
 	struct engine *e, const struct engine_time *now, const struct event *ev, struct effects *fx)
 {
-	fx->n = 0;
+	fx->n = fx->watchers_left = 0;
 	if (ev->type == EV_MSGS) {
 		/* One at a time, as where there is no room for more. */
 		*ev->msgs.ret_taken = 1;

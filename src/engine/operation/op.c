@@ -278,6 +278,8 @@ void op_run_later(struct engine *e, struct op *op)
 	else
 		op_at(e, e->ops.run_tail - 1)->run_next = op->index + 1;
 	e->ops.run_tail = op->index + 1;
+	if (op->state == OPS_WATCH)
+		e->ops.last_watcher = op->index + 1;
 }
 
 static unsigned racer_place(const struct op *op)
@@ -351,7 +353,13 @@ void ops_tick(struct engine *e)
 
 void ops_run(struct engine *e)
 {
-	while (e->ops.run_head != 0 && effects_room(e)) {
+	while (e->ops.run_head != 0) {
+		if (!effects_room(e)) {
+			e->out.fx->watchers_left = e->ops.last_watcher != 0;
+			return;
+		}
+		if (e->ops.run_head == e->ops.last_watcher)
+			e->ops.last_watcher = 0;
 		struct op *op = op_at(e, e->ops.run_head - 1);
 		e->ops.run_head = op->run_next;
 		op->in_run = false;

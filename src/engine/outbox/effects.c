@@ -24,6 +24,8 @@ void block_dispose(struct engine *e, uint32_t ref, size_t bytes)
 
 void blocks_free(struct engine *e)
 {
+	if (__builtin_expect(e->out.n_limbo == 0, 1))
+		return;
 	for (uint32_t i = 0; i < e->out.n_limbo; i++)
 		arena_free(&e->table.arena, e->out.limbo[i].ref, e->out.limbo[i].bytes);
 	e->out.n_limbo = 0;

@@ -120,6 +120,7 @@ enum event_type {
 	EV_TICK,    /* time passes: expiry, timeouts, answers that wait in line. Bounded work. */
 	EV_STOP,    /* the node is to stop: vote for no more locks; see engine_linger_ns() */
 	EV_REGRANT, /* instead of EV_TAKEN: the grant is too old, and another reply is to come */
+	EV_GO_ON,   /* nothing has happened: operations that are woken go on */
 };
 
 struct engine_members {
@@ -244,6 +245,9 @@ enum { EFFECTS_MAX = 64 };
 /* Views in effects stay valid until the next step. */
 struct effects {
 	unsigned n;
+	/* Not 0: the effects are full, and a watcher has yet to look at its key. Any other event
+	 * than EV_GO_ON may change the key before it does. */
+	unsigned watchers_left;
 	struct effect v[EFFECTS_MAX];
 };
 

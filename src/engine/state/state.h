@@ -128,6 +128,7 @@ struct ops {
 	uint64_t *trying;            /* a bit for each operation: an attempt to take a lock runs */
 	struct wheel wheel;          /* fast clock */
 	uint32_t run_head, run_tail; /* op index + 1: work to go on with */
+	uint32_t last_watcher;       /* of that list; 0: it has none */
 	struct map waiting;          /* by tag: operations that EV_CANCEL may name */
 	uint64_t n_released;         /* in OPS_RELEASED */
 	uint32_t racers[RACERS_MAX]; /* by key and kind: op_race(), index + 1 */

@@ -57,6 +57,8 @@ struct shard {
 	bool stepping; /* inside shard_step() */
 	bool worked;   /* work() of this loop is done: what is sent now must be closed at once */
 	uint64_t started_mclk;
+	uint64_t watched_mclk;     /* the last loop that has made steps for watchers alone, ... */
+	unsigned watcher_steps;    /* ... and how many */
 	uint64_t drain_until_mclk; /* the last rounds are not waited for any longer; 0: not yet set
 				    */
 	struct peers *peers;

@@ -159,7 +159,7 @@ static void print_op(struct print *p, const struct engine *e, const struct op *o
 static void print_ops(struct print *p, const struct engine *e)
 {
 	PRINT_FIELDS(p, &e->ops, free, touched);
-	PRINT_FIELDS(p, &e->ops, run_head, run_tail);
+	PRINT_FIELDS(p, &e->ops, run_head, last_watcher);
 	print_wheel(p, &e->ops.wheel);
 	for (uint32_t i = 0; i < e->ops.touched; i++)
 		print_op(p, e, op_at(e, i));
