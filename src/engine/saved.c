@@ -41,6 +41,10 @@ bool engine_restore(struct engine *e, const struct sync_entry *held)
 	if (ref == 0)
 		return false;
 	ballot_merge(e, held->maxn);
-	e->recovery.restored = true;
 	return true;
+}
+
+void engine_restored(struct engine *e)
+{
+	e->recovery.restored = true;
 }

@@ -370,8 +370,11 @@ static void settle_kept(struct node *n)
 	for (unsigned i = 0; i < n->cfg.threads; i++)
 		whole = whole && !n->threads[i].not_back;
 	budgets_restored(n);
-	if (whole)
+	if (whole) {
+		for (unsigned i = 0; i < n->cfg.threads; i++)
+			shard_restored(n->threads[i].shard);
 		return;
+	}
 	log_warn("no room for all leases that this node held when it was stopped: it starts "
 		 "without them, and waits until they have ended. They are gone now: raise "
 		 "--max-leases or --max-memory for the next time");

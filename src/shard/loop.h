@@ -10,8 +10,9 @@ struct shard *shard_new(const struct shard_config *cfg, struct env *env, struct 
 /* Guests that wait still are answered, and more are not let in. */
 void shard_free(struct shard *s);
 struct env_handler shard_handler(struct shard *s);
-/* engine_restore(), before its loop begins. */
+/* engine_restore() and engine_restored(), before its loop begins. */
 bool shard_restore(struct shard *s, const struct sync_entry *held);
+void shard_restored(struct shard *s);
 /* Likewise: its engine begins anew in its memory, which is zeroed again. */
 void shard_forget(struct shard *s, void *memory);
 /* engine_holds_nothing() of this shard. */

@@ -468,6 +468,11 @@ bool shard_restore(struct shard *s, const struct sync_entry *held)
 	return engine_restore(s->engine, held);
 }
 
+void shard_restored(struct shard *s)
+{
+	engine_restored(s->engine);
+}
+
 void shard_forget(struct shard *s, void *memory)
 {
 	s->engine =

@@ -229,6 +229,23 @@ class SavedLeases(TestCase):
         self.assertIn("cannot note the last token", cluster[3].log())
         cluster.close()
 
+    def test_threads_that_held_nothing_go_on_after_a_change(self) -> None:
+        """Danger: they wait for --max-lease for reports of the masters before, and a stop meanwhile saves nothing."""
+        cluster = self.cluster_of(3, threads=2)
+        one, two, _ = cluster.nodes
+        self.assertEqual(cluster.set_nodes_at_last((1, 2)), b"OK")
+        with one.client() as client:
+            self.granted(client.cmd("LOCK", "kept", "me", HELD_MS))
+        self.stop(cluster)
+        os.remove(leases_path(two))
+        one.start()
+        two.start()
+        cluster.wait_active(20, [one, two])
+        self.hold(one)
+        with two.client() as client:
+            self.granted(client.cmd("EXTEND", "kept", "me", HELD_MS))
+        cluster.close()
+
 
 class TheFile(TestCase):
     """Nearly full nodes, and what else may be at its place."""

@@ -30,5 +30,7 @@ bool saved_load(struct node *n)
 		CHECK(sync_entry_decode(&rest, &held) == 0);
 		CHECK(engine_restore(n->engine, &held));
 	}
+	if (mine)
+		engine_restored(n->engine);
 	return mine;
 }

@@ -80,6 +80,11 @@ bool engine_restore(struct engine *e, const struct sync_entry *held)
 	return true;
 }
 
+void engine_restored(struct engine *e)
+{
+	(void)e;
+}
+
 void engine_hlc_merge(struct engine *e, uint64_t n)
 {
 	e->hlc = n > e->hlc ? n : e->hlc;

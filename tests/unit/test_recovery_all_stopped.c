@@ -41,6 +41,8 @@ static void restore(struct fixture *f, unsigned masters)
 		fixture_restart(f, id);
 		while (sync_entry_decode(&rest, &held) == 0)
 			assert_true(engine_restore(f->node[id].engine, &held));
+		if (saved[id].entries.len > 0) /* a node that holds nothing saves no file */
+			engine_restored(f->node[id].engine);
 	}
 }
 
