@@ -88,10 +88,31 @@ static void old_copy_hides_no_lock_from_a_comparison(void **state)
 	old_copy_ends_after(600);
 }
 
+/* The coordinator dies with its CONFIRMs, so the others report the new lock as a promise. */
+static void old_copy_hides_no_unconfirmed_lock(void **state)
+{
+	(void)state;
+	enum { COORDINATOR = 4 };
+	struct fixture *f = fixture_new_masters(COORDINATOR, 3, fixture_one_slot);
+	fixture_lock_ok(f, COORDINATOR, "k", "old", 60000);
+	fixture_run_ms(f, 1500);
+	fixture_sever(f, COORDINATOR, 3);
+	fixture_lose(f, COORDINATOR, 0, MSG_CONFIRM);
+	assert_true(fixture_is_ok(f, fixture_release(f, COORDINATOR, "k", "old")));
+	fixture_lock_ok(f, COORDINATOR, "k", "new", 60000);
+	fixture_crash(f, COORDINATOR);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 3000);
+	fixture_crash(f, 2);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "new", 60000)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(missed),
+		cmocka_unit_test(old_copy_hides_no_unconfirmed_lock),
 		cmocka_unit_test(old_copy_hides_no_lock_from_a_comparison),
 		cmocka_unit_test(doubt_of_another_master_confirms_no_copy),
 	};

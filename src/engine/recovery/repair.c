@@ -299,11 +299,15 @@ static bool worth_it(const struct engine *e, const struct sync_entry *s)
 
 /* This master has a copy of an earlier lock. Its verification alone would start no repair if a
  * RELEASE came before the answers. */
-static void repair_behind_copy(struct engine *e, uint64_t hash, uint32_t ref)
+static void repair_behind_copy(
+	struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s)
 {
 	if (!(lease_at(e, ref)->flags & LEASE_VERIFY))
 		lease_verify(e, ref);
-	repair_later(e, hash, lease_key(lease_at(e, ref)));
+	repair_later(e, hash, s->key);
+	struct repair *h = repair_of(e, hash, s->key);
+	if (h != NULL && h->found.n == 0)
+		h->found = s->uid;
 }
 
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
@@ -318,8 +322,8 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	}
 	uint32_t ref = lease_find(e, hash, s->key);
 	if (ref != 0 && lease_is_live(lease_at(e, ref)) && !is_promised(lease_at(e, ref))) {
-		if (!promised && s->uid.n > lease_at(e, ref)->token)
-			repair_behind_copy(e, hash, ref);
+		if (s->uid.n > lease_at(e, ref)->token)
+			repair_behind_copy(e, hash, ref, s);
 		return;
 	}
 	struct repair *h = repair_of(e, hash, s->key);
