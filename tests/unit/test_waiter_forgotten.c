@@ -168,22 +168,29 @@ static void waiter_at_the_owner_hurries_its_slot(void **state)
 	fixture_free(f);
 }
 
-/* The queue owner lacks the lock, so its own waiter looks now and then. Another client there keeps
- * trying with a lease that is too short to win. */
-static void poller_puts_off_no_look_of_the_owner(void **state)
+/* A client of node 1 keeps trying with a lease that is too short to win. */
+static void poll_in_vain(struct fixture *f, const char *key, unsigned for_ms)
 {
-	(void)state;
-	enum { HELD_MS = 1000, POLL_EVERY_MS = 20 };
-	const char *key = key_of_node_1();
-	struct fixture *f = fixture_new(3, NULL);
-	fixture_lock_missed_by(f, 2, 1, key, "holder", HELD_MS);
-	set_all_ways(f, 2);
-	uint64_t waiter = fixture_lock_wait(f, 1, key, "waiter", TTL_MS, WAIT_MS), poll = 0;
-	for (unsigned ms = 0; ms < HELD_MS + SERVED_MS; ms += POLL_EVERY_MS) {
+	enum { POLL_EVERY_MS = 20 };
+	uint64_t poll = 0;
+	for (unsigned ms = 0; ms < for_ms; ms += POLL_EVERY_MS) {
 		fixture_run_ms(f, POLL_EVERY_MS);
 		if (poll == 0 || fixture_result(f, poll) != NULL)
 			poll = fixture_lock_idempotent(f, 1, key, "poller", 3, 0);
 	}
+}
+
+/* The queue owner lacks the lock, so its own waiter looks now and then. */
+static void poller_puts_off_no_look_of_the_owner(void **state)
+{
+	(void)state;
+	enum { HELD_MS = 1000 };
+	const char *key = key_of_node_1();
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 2, 1, key, "holder", HELD_MS);
+	set_all_ways(f, 2);
+	uint64_t waiter = fixture_lock_wait(f, 1, key, "waiter", TTL_MS, WAIT_MS);
+	poll_in_vain(f, key, HELD_MS + SERVED_MS);
 	assert_true(fixture_is_ok(f, waiter));
 	fixture_free(f);
 }
@@ -211,10 +218,29 @@ static void waiter_does_without_a_hung_thread_of_the_owner(void **state)
 	fixture_free(f);
 }
 
+/* The queue owner has missed the release. Only the reminder of its waiter ends its copy. */
+static void poller_puts_off_no_reminder(void **state)
+{
+	(void)state;
+	enum { REMINDER_MS = 1000 };
+	const char *key = key_of_node_1();
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 3, key, "holder", TTL_MS);
+	set_all_ways(f, 2);
+	uint64_t waiter = fixture_lock_wait(f, 1, key, "waiter", TTL_MS, WAIT_MS);
+	fixture_run_ms(f, 100);
+	fixture_lose(f, 0, 1, MSG_RELEASE);
+	assert_int_equal(fixture_await(f, fixture_release(f, 3, key, "holder")), OUT_OK);
+	poll_in_vain(f, key, REMINDER_MS + SERVED_MS);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(repeated_stands_do_not_put_off_the_turn),
+		cmocka_unit_test(poller_puts_off_no_reminder),
 		cmocka_unit_test(waiter_does_without_a_hung_thread_of_the_owner),
 		cmocka_unit_test(poller_puts_off_no_look_of_the_owner),
 		cmocka_unit_test(noted_release_wakes_the_waiter),

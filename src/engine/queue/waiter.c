@@ -272,7 +272,7 @@ void ticket_used(struct engine *e, const struct op *op)
 	if (head == NULL || head->state != OPS_LOCK_PARKED || head->in_run)
 		return;
 	/* As for the tickets of other nodes: repetitions must not put off a look. */
-	bool look_is_due = head->owner == e->cfg.self && head->looking && head->looks != 0;
+	bool look_is_due = head->owner == e->cfg.self && head->looking;
 	if (!look_is_due)
 		lock_park(e, head, op->ttl_ms * NS_PER_MS);
 }
