@@ -6,7 +6,7 @@ import json
 import subprocess
 
 from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, Push, TestCase, as_map, background,
-                     eventually, free_address, main)
+                     encode, eventually, free_address, main)
 
 DONE, REFUSED, USAGE, UNSURE, UNREACHABLE = range(5)
 
@@ -245,6 +245,29 @@ class Observing(ClusterCase):
         self.assertGranted(grant)
         self.assertEqual({waiter.read() for waiter in waiters}, {b"v"})
         self.assertEqual({(self.push(one)[1], self.push(one)[1]) for one in observers}, {(b"granted", b"released")})
+
+    def test_a_burst_beside_a_crowd_is_cut_short_and_ends_with_the_latest_value(self) -> None:
+        """Danger: some kilobytes of requests become gigabytes of pushes in one loop."""
+        with Cluster(1, threads=1) as cluster, contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(cluster[1].client(resp3=True)) for _ in range(610)]
+            writers, observers = clients[:10], clients[10:]
+            for observer in observers:
+                observer.send("OBSERVE", "k")
+                self.assertEqual((self.push(observer)[1], observer.read()), (b"released", b"OK"))
+            pairs = 20
+            cluster[1].pause()  # so that one loop finds all requests
+            for writer in writers:
+                writer.send_raw((encode("LOCK", "k", "v", 30000) + encode("RELEASE", "k", "v")) * pairs)
+            cluster[1].resume()
+            for writer in writers * 2 * pairs:
+                writer.read()
+            self.assertGranted(writers[0].cmd("LOCK", "k", "last", 30000))
+            told = []
+            for observer in observers[::100]:
+                told.append(1)
+                while self.push(observer)[2] != b"last":
+                    told[-1] += 1
+            self.assertIn(min(told), range(100, 2 * pairs * len(writers)))
 
     def test_a_life_seen_from_every_node(self):
         key = self.key.encode()

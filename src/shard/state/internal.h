@@ -58,7 +58,7 @@ struct shard {
 	bool worked;   /* work() of this loop is done: what is sent now must be closed at once */
 	uint64_t started_mclk;
 	uint64_t watched_mclk;     /* the last loop that has made steps for watchers alone, ... */
-	unsigned watcher_steps;    /* ... and how many */
+	size_t watched_bytes;      /* ... and what they were told in these */
 	uint64_t drain_until_mclk; /* the last rounds are not waited for any longer; 0: not yet set
 				    */
 	struct peers *peers;

@@ -1,19 +1,27 @@
 #include "base/check.h"
 #include "shard/state/internal.h"
 
-/* Some 100,000 events. Without a bound a pipeline of changes beside thousands of observers would
- * fill gigabytes in one loop. */
-enum { WATCHER_STEPS_PER_LOOP = 4096 };
+/* Without a bound a pipeline of changes beside thousands of observers would fill gigabytes in one
+ * loop. An event counts with its value, and with a guess for its key and the rest. */
+enum { WATCHED_BYTES_PER_LOOP = 16 * 1024 * 1024, EVENT_BYTES = 160 };
+
+static size_t event_bytes(const struct effects *fx)
+{
+	size_t bytes = EVENT_BYTES; /* a step without effects counts, too */
+	for (unsigned i = 0; i < fx->n; i++)
+		bytes += EVENT_BYTES + (fx->v[i].type == FX_REPLY ? fx->v[i].reply.value.len : 0);
+	return bytes;
+}
 
 /* Watchers look at their key before the next event changes it. */
 __attribute__((cold, noinline)) static void serve_watchers(struct shard *s)
 {
 	if (s->watched_mclk != s->now.mclk)
-		s->watcher_steps = 0;
+		s->watched_bytes = 0;
 	s->watched_mclk = s->now.mclk;
-	for (; s->fx.watchers_left && s->watcher_steps < WATCHER_STEPS_PER_LOOP;
-		s->watcher_steps++) {
+	while (s->fx.watchers_left && s->watched_bytes < WATCHED_BYTES_PER_LOOP) {
 		engine_step(s->engine, &s->time, &(struct event){.type = EV_GO_ON}, &s->fx);
+		s->watched_bytes += event_bytes(&s->fx);
 		s->carry_out(s);
 	}
 }
