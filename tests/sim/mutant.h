@@ -218,6 +218,8 @@ enum mutant {
 	MUTANT_QUERY_SHADOW,      /* a shadow is no holder */
 	MUTANT_QUERY_RESYNC,      /* nor is a master that knows nothing */
 	MUTANT_QUERY_TRUSTED,     /* a promise that its coordinator confirms is not verified */
+	MUTANT_QUERY_FORGOTTEN,   /* an attempt that the coordinator may have forgotten is confirmed
+				   */
 	MUTANT_QUERY_FORGETS,     /* the deletion keeps no floor */
 	MUTANT_QUERY_NEVER,       /* nobody asks, and no abort is sent */
 	MUTANT_DOUBT_UNASKED,     /* a doubt about several instances is not verified */

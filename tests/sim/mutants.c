@@ -190,6 +190,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_QUERY_SHADOW] = "query-shadow",
 	[MUTANT_QUERY_RESYNC] = "query-resync",
 	[MUTANT_QUERY_TRUSTED] = "query-trusted",
+	[MUTANT_QUERY_FORGOTTEN] = "query-forgotten",
 	[MUTANT_QUERY_FORGETS] = "query-forgets",
 	[MUTANT_QUERY_NEVER] = "query-never",
 	[MUTANT_DOUBT_UNASKED] = "doubt-unasked",

@@ -115,6 +115,7 @@ struct table {
 	struct map aborted_map;
 	struct aborted aborted[ABORTED_MAX];
 	uint32_t aborted_head, n_aborted;
+	uint64_t forgotten_n; /* the highest that had to make room before its time */
 };
 
 enum { RACERS_MAX = 256 };

@@ -28,14 +28,18 @@ static void aborted_forget_oldest(struct engine *e)
 	e->table.n_aborted--;
 }
 
-/* Forgetting too early, when there are too many, is safe: QUERY is then answered CONFIRM, and an
- * attempt that nobody holds stands in the way until its lease ends. */
+/* Forgetting too early, when there are too many, is safe: QUERY then gets no answer, as from a dead
+ * coordinator. */
 void aborted_remember(struct engine *e, uint64_t n, uint32_t lease_ms)
 {
 	if (aborted_find(e, n) != NULL)
 		return;
-	if (e->table.n_aborted == ABORTED_MAX)
+	if (e->table.n_aborted == ABORTED_MAX) {
+		uint64_t oldest_n = e->table.aborted[e->table.aborted_head].n;
+		if (oldest_n > e->table.forgotten_n)
+			e->table.forgotten_n = oldest_n;
 		aborted_forget_oldest(e);
+	}
 	uint32_t at = (e->table.aborted_head + e->table.n_aborted) % ABORTED_MAX;
 	if (map_insert(&e->table.aborted_map, attempt_hash(e, n), at) != 0)
 		return;
@@ -61,7 +65,7 @@ static bool attempt_runs(const struct engine *e, uint64_t n)
 }
 
 /* What its coordinator says to QUERY. False: silence, for it is another incarnation's, or it runs
- * and will be told. */
+ * and will be told, or it may be forgotten. */
 bool attempt_answer(const struct engine *e, const struct msg *m, struct msg *ret)
 {
 	/* What was neither aborted nor runs was granted (protocol.md 2.11). */
@@ -69,6 +73,8 @@ bool attempt_answer(const struct engine *e, const struct msg *m, struct msg *ret
 	struct ballot uid = only_aborted ? m->prev : m->uid;
 	bool aborted = aborted_find(e, uid.n) != NULL;
 	if (uid.cid != e->cfg.cid || (!aborted && (only_aborted || attempt_runs(e, uid.n))))
+		return false;
+	if (!aborted && uid.n <= e->table.forgotten_n)
 		return false;
 	*ret = (struct msg){
 		.type = aborted ? MSG_ABORT : MSG_CONFIRM,

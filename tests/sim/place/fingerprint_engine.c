@@ -76,6 +76,7 @@ static void print_table(struct print *p, const struct engine *e)
 	PRINT(p, t->told_n);
 	print_word(p, t->learnt_n);
 	print_word(p, t->n_aborted);
+	print_word(p, t->forgotten_n);
 	for (uint32_t i = 0; i < t->n_aborted; i++)
 		PRINT(p, t->aborted[(t->aborted_head + i) % ABORTED_MAX]);
 }
