@@ -393,6 +393,22 @@ static void on_status(struct engine *e, enum node_status status, uint64_t floor_
 	e->status = status;
 }
 
+/* The part that fills a step comes last in the next one. Else rounds that are repeated because a
+ * slot does not vote would keep it from being learnt. */
+static void tick_in_turns(struct engine *e)
+{
+	static void (*const parts[])(struct engine * e) = {config_tick, ops_tick, leases_tick,
+		recovery_tick, repairs_tick, silence_tick, tickets_tick, logs_tick, copies_tick};
+	const unsigned n = sizeof parts / sizeof parts[0];
+	for (unsigned i = 0; i < n; i++) {
+		parts[e->next_tick](e);
+		e->next_tick = (uint8_t)((e->next_tick + 1U) % n);
+		if (!effects_room(e))
+			return;
+	}
+	e->next_tick = 0;
+}
+
 void engine_step(
 	struct engine *e, const struct engine_time *now, const struct event *ev, struct effects *fx)
 {
@@ -453,15 +469,7 @@ void engine_step(
 		tombs_tick(&e->table.tombs, now->slow_ns);
 		aborted_tick(e);
 		names_tick(e);
-		config_tick(e);
-		ops_tick(e);
-		leases_tick(e);
-		recovery_tick(e);
-		repairs_tick(e);
-		silence_tick(e);
-		tickets_tick(e);
-		logs_tick(e);
-		copies_tick(e);
+		tick_in_turns(e);
 		break;
 	case EV_STOP:
 		e->stopping = true;

@@ -35,10 +35,56 @@ static void forgotten_attempt_is_not_confirmed(void **state)
 	fixture_free(f);
 }
 
+enum { KEYS = 3000, REMOVED = 4 };
+
+static void room_for_all(struct engine_config *cfg)
+{
+	cfg->max_ops = cfg->max_leases = 4 * KEYS;
+}
+
+/* A master is removed, and no report has come yet. At node 1 a client wants each key. */
+static struct fixture *crowd_in_a_change(uint64_t wait_ms, uint64_t *ret_last)
+{
+	struct fixture *f = fixture_new(REMOVED, room_for_all);
+	struct engine_members before = fixture_members(f, 1),
+			      after = fixture_next(&before, 0, REMOVED);
+	fixture_delay_reply(f, 0, 0, MSG_SYNC);
+	fixture_config_all(f, &after);
+	for (unsigned i = 0; i < KEYS; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "k%u", i);
+		*ret_last = wait_ms == 0 ? fixture_lock(f, 1, key, "v", TTL_MS)
+					 : fixture_lock_wait(f, 1, key, "v", TTL_MS, wait_ms);
+	}
+	return f;
+}
+
+/* Node 1 has time for one step in a millisecond. Danger: retries fill each step, so it learns no
+ * slot, and the retries go on. */
+static void retries_leave_recovery_its_turn(void **state)
+{
+	(void)state;
+	uint64_t last = 0;
+	struct fixture *f = crowd_in_a_change(0, &last);
+	f->n_rules = 0;
+	fixture_lose_reply(f, 0, 2, MSG_SYNC);
+	fixture_lose_reply(f, 0, 3, MSG_SYNC);
+	for (unsigned ms = 0; ms < 1900; ms++) {
+		f->now_ns += NS_PER_MS;
+		for (unsigned id = 1; id <= REMOVED; id++)
+			fixture_tick(f, id);
+		while (fixture_deliver_one(f))
+			continue;
+	}
+	assert_true(fixture_stats(f, 1).slots_voting > 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forgotten_attempt_is_not_confirmed),
+		cmocka_unit_test(retries_leave_recovery_its_turn),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -140,7 +140,8 @@ struct engine {
 	_Atomic uint64_t steps; /* odd while one is under way: peek.c */
 	struct engine_time now;
 	enum node_status status;
-	bool stopping; /* since EV_STOP */
+	bool stopping;     /* since EV_STOP */
+	uint8_t next_tick; /* the part with which the next EV_TICK begins */
 	uint64_t attempt_ns, drift_ppm;
 	uint64_t promise_ns; /* T_promise */
 	uint64_t wait_ns;    /* T_wait */

@@ -226,6 +226,7 @@ void print_engine(struct print *p, const struct engine *e, const struct engine_t
 		PRINT(p, e->now); /* a stop counts what is left from the last step */
 	PRINT_FIELDS(p, e, rtt_ns, prng);
 	print_word(p, e->slow_round_at_ns > now->fast_ns ? e->slow_round_at_ns : 0);
+	print_word(p, e->next_tick);
 	print_word(p, e->lead_at_ns > now->fast_ns ? e->lead_at_ns : 0);
 	print_masters(p, &e->masters);
 	PRINT_FIELDS(p, &e->out, hlc, ceiling_asked);
