@@ -248,7 +248,8 @@ static void on_end_wait(struct engine *e, uint64_t tag)
 	uint64_t end_ns = e->now.fast_ns + e->cfg.op_timeout_ms * NS_PER_MS;
 	if (op->deadline_ns > end_ns)
 		op->deadline_ns = end_ns;
-	if (op->state == OPS_LOCK_PARKED || op->state == OPS_LOCK_QUEUED || op->state == OPS_WATCH)
+	if (op->state == OPS_LOCK_PARKED || op->state == OPS_LOCK_QUEUED ||
+		op->state == OPS_LOCK_BACKOFF || op->state == OPS_WATCH)
 		op_timer(e, op, e->now.fast_ns);
 }
 

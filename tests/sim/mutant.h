@@ -182,6 +182,7 @@ enum mutant {
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
 	MUTANT_POLLER_PUTS_OFF, /* each attempt of another client puts off the look of the owner's
 				   waiter */
+	MUTANT_CROWD_HASTY,     /* waiters retry as often, however many they are */
 	MUTANT_OWNER_HUNG,      /* a waiter keeps asking a queue owner whose thread hangs */
 	MUTANT_STAND_PUTS_OFF,  /* each repetition makes the queue owner look later */
 	MUTANT_STAND_NEXT,      /* a node's next waiter waits until the queue owner looks */

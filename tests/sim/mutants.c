@@ -159,6 +159,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_TURN_ANY] = "turn-any",
 	[MUTANT_STAND_ONCE] = "stand-once",
 	[MUTANT_POLLER_PUTS_OFF] = "poller-puts-off",
+	[MUTANT_CROWD_HASTY] = "crowd-hasty",
 	[MUTANT_OWNER_HUNG] = "owner-hung",
 	[MUTANT_STAND_PUTS_OFF] = "stand-puts-off",
 	[MUTANT_STAND_NEXT] = "stand-next",

@@ -39,6 +39,7 @@ enum { KEYS = 3000, REMOVED = 4 };
 
 static void room_for_all(struct engine_config *cfg)
 {
+	cfg->slots = 8; /* all are learned at a time */
 	cfg->max_ops = cfg->max_leases = 4 * KEYS;
 }
 
@@ -80,10 +81,43 @@ static void retries_leave_recovery_its_turn(void **state)
 	fixture_free(f);
 }
 
+/* Danger: their attempts take the time of all masters, and leases end before the slots vote. */
+static void waiters_retry_less_often_the_more_they_are(void **state)
+{
+	(void)state;
+	enum { LOAD_MS = KEYS / 100, FOR_MS = 3 * LOAD_MS };
+	uint64_t last = 0;
+	struct fixture *f = crowd_in_a_change(TTL_MS, &last);
+	uint64_t before = fixture_stats(f, 1).retries;
+	fixture_run_ms(f, FOR_MS);
+	assert_in_range(fixture_stats(f, 1).retries - before, KEYS, KEYS * FOR_MS / LOAD_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, 2000);
+	assert_int_equal(fixture_stats(f, 1).granted, KEYS);
+	fixture_free(f);
+}
+
+/* Danger: a node that stops closes the connection of a waiter that sits out a long pause. */
+static void end_of_the_wait_ends_that_pause(void **state)
+{
+	(void)state;
+	uint64_t last = 0;
+	struct fixture *f = crowd_in_a_change(TTL_MS, &last);
+	fixture_let_go(f);
+	fixture_run_ms(f, 10);
+	assert_null(fixture_result(f, last));
+	fixture_end_wait(f, 1, last);
+	fixture_run_ms(f, 5);
+	assert_true(fixture_is_ok(f, last));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forgotten_attempt_is_not_confirmed),
+		cmocka_unit_test(waiters_retry_less_often_the_more_they_are),
+		cmocka_unit_test(end_of_the_wait_ends_that_pause),
 		cmocka_unit_test(retries_leave_recovery_its_turn),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
