@@ -291,6 +291,7 @@ enum mutant {
 	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
+	MUTANT_HEAL_LATE_VOTE,   /* a vote that comes during a repair is not verified */
 	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
 	MUTANT_HEAL_UNADOPTED,   /* ... or keeps a promise that another master has as a lock */
 	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */

@@ -69,6 +69,7 @@ unit_tests = [
     ['recovery_sealed_stays', files('test_recovery_sealed_stays.c'), [fixture, engine_dep]],
     ['recovery_slow_masters', files('test_recovery_slow_masters.c'), [fixture, engine_dep]],
     ['engine_crowds', files('test_engine_crowds.c'), [fixture, engine_dep]],
+    ['repair_overtaken', files('test_repair_overtaken.c'), [fixture, engine_dep]],
     ['recovery_told_promise', files('test_recovery_told_promise.c'), [fixture, engine_dep]],
     ['recovery_older_reports', files('test_recovery_older_reports.c'), [fixture, engine_dep]],
     ['recovery_one_word', files('test_recovery_one_word.c'), [fixture, engine_dep]],

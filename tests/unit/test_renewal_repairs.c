@@ -200,6 +200,7 @@ static void overtake_a_write(struct fixture *f)
 {
 	fixture_delay(f, 1, 3, MSG_ACCEPT);
 	fixture_lock_ok(f, 1, "k", "before", LONG_MS);
+	fixture_run_ms(f, 1); /* the vote is older than any repair, which would verify it again */
 	assert_int_equal(fixture_outcome(f, fixture_update(f, 1, "k", "before", "holder")), OUT_OK);
 	assert_true(renew(f, 2, OP_EXTEND, 6 * LONG_MS));
 	fixture_let_go(f);

@@ -285,6 +285,8 @@ static bool on_extend(
 	} else {
 		lease_verify(e,
 			ref); /* whoever asks may hold a later one, which this master has missed */
+		if (m->n != l->token && !ballot_eq(m->uid, lease_uid(l)))
+			repair_hinted(e, hash, m->key); /* this entry may go before that */
 	}
 	tell_instance(e, l, reply);
 	reply->b = lease_vb(e, l);
@@ -384,9 +386,8 @@ static bool on_accept(
 	if (ref == 0 || !ballot_eq(lease_uid(lease_at(e, ref)), m->uid)) {
 		reply->verdict = VERDICT_ABSENT;
 		/* As for EXTEND: a holder may renew its lease by writes alone. */
-		if (ref == 0)
-			repair_hinted(e, hash, m->key);
-		else
+		repair_hinted(e, hash, m->key);
+		if (ref != 0)
 			lease_verify(e, ref);
 		return true;
 	}

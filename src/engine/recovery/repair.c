@@ -84,6 +84,7 @@ static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes k
 	uint32_t round = h->round;
 	*h = (struct repair){
 		.hash = hash, .block = block, .key_bytes = (uint16_t)key.len, .round = round};
+	h->begun_ns = e->now.slow_ns;
 	memcpy(arena_at(&e->table.arena, block), key.p, key.len);
 	e->repairs.used++;
 	return h;
@@ -236,6 +237,14 @@ static void wait_for_rival(struct engine *e, struct repair *h)
 	again_at(e, h, e->now.slow_ns + e->promise_ns);
 }
 
+/* A vote that has come since the repair began may have come after a renewal or a write. */
+static void verify_late_vote(struct engine *e, const struct repair *h, uint32_t ref)
+{
+	const struct lease *l = lease_at(e, ref);
+	if (l->since_ns >= (int64_t)h->begun_ns && !(l->flags & LEASE_SHORTENED))
+		promise_verify_now(e, ref);
+}
+
 /* From here on this key has no vote of ours. */
 static void stop_voting(struct engine *e, struct repair *h)
 {
@@ -257,6 +266,7 @@ static void stop_voting(struct engine *e, struct repair *h)
 		promise_drop_answers(e, lease_at(e, ref)); /* it is asked about afterwards */
 		lease_flags(e, lease_at(e, ref), LEASE_IN_REPAIR, 0);
 	} else {
+		verify_late_vote(e, h, ref);
 		ref = 0; /* LIVE */
 	}
 	if (ref == 0) {
@@ -538,6 +548,12 @@ static bool needs_repair(const struct engine *e, const struct repair *h, const s
 	       version_cmp(h->missed, lease_vb(e, l)) > 0;
 }
 
+static void end_with_copy(struct engine *e, struct repair *h, uint32_t ref)
+{
+	verify_late_vote(e, h, ref);
+	repair_free(e, h);
+}
+
 static void repair_due(struct engine *e, struct repair *h)
 {
 	uint32_t ref;
@@ -555,11 +571,10 @@ static void repair_due(struct engine *e, struct repair *h)
 		h->rival = false; /* the lock may have ended during that wait */
 		if (ref == 0 || needs_repair(e, h, lease_at(e, ref)))
 			ask(e, h, REPAIR_CHECK);
-		else if (lease_at(e, ref)->flags &
-			 LEASE_VERIFY) /* the copy may be of a lock that is over */
+		else if (lease_at(e, ref)->flags & LEASE_VERIFY) /* that lock may be over */
 			put_off(e, h, e->attempt_ns / LATER_PARTS);
 		else
-			repair_free(e, h); /* here by now */
+			end_with_copy(e, h, ref);
 		break;
 	case REPAIR_WAIT:
 		ask(e, h, REPAIR_ASK);

@@ -96,8 +96,9 @@ enum repair_state {
 struct repair {
 	struct wheel_link wheel; /* must be first */
 	uint64_t due_ns;         /* slow clock */
-	uint64_t end_ns;         /* ASK: the latest end that was reported */
-	uint64_t released_n;     /* of the latest instance whose RELEASE has come meanwhile */
+	uint64_t begun_ns;
+	uint64_t end_ns;     /* ASK: the latest end that was reported */
+	uint64_t released_n; /* of the latest instance whose RELEASE has come meanwhile */
 	uint64_t hash;
 	struct ballot found;    /* a comparison has met this instance: its promises count, too */
 	struct version missed;  /* another master has this version, and another value */

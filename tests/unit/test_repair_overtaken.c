@@ -1,0 +1,81 @@
+/* Messages of two nodes about one lock reach master 3 in the wrong order. Danger: its copy lacks
+ * the last renewal, or it has none. The holder then loses the lock with the next master that dies.
+ */
+#include "waiter_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { SHORT_MS = 5000, LONG_MS = 60000 };
+
+static struct fixture *third_is_far_from_first(unsigned way_ms)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	set_all_ways(f, 1);
+	f->way_ms[1][3] = way_ms;
+	return f;
+}
+
+static void succeeds(struct fixture *f, uint64_t tag)
+{
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+}
+
+static void assert_second_may_die(struct fixture *f, const char *value)
+{
+	fixture_run_ms(f, 2 * (uint64_t)SHORT_MS);
+	fixture_assert_copy(f, 3, "k", value);
+	fixture_crash(f, 2);
+	succeeds(f, fixture_extend(f, 1, "k", value, LONG_MS));
+	fixture_free(f);
+}
+
+/* The TRYLOCK comes before the repair asks, or before its answers. */
+static void extension_overtakes_the_vote(void **state)
+{
+	(void)state;
+	for (unsigned way_ms = 10; way_ms < 400; way_ms += 290) {
+		struct fixture *f = third_is_far_from_first(way_ms);
+		succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+		succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+		assert_second_may_die(f, "a");
+	}
+}
+
+static void lock_behind_a_release(struct fixture *f, uint32_t ttl_ms)
+{
+	succeeds(f, fixture_lock(f, 1, "k", "old", LONG_MS));
+	fixture_run_ms(f, 1500);
+	succeeds(f, fixture_release(f, 1, "k", "old"));
+	succeeds(f, fixture_lock(f, 1, "k", "a", ttl_ms));
+}
+
+static void extension_meets_the_lock_before(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	lock_behind_a_release(f, SHORT_MS);
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	assert_second_may_die(f, "a");
+}
+
+static void write_meets_the_lock_before(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	lock_behind_a_release(f, LONG_MS);
+	succeeds(f, fixture_update(f, 2, "k", "a", "b"));
+	assert_second_may_die(f, "b");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(extension_meets_the_lock_before),
+		cmocka_unit_test(write_meets_the_lock_before),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
