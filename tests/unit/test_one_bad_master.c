@@ -147,6 +147,7 @@ static void redlock_release_frees_the_key_beside_a_full_disk(void **state)
 		uint64_t next = fixture_lock(f, 2, "k", "next", 50);
 		fixture_run_ms(f, SERVED_MS);
 		assert_true(fixture_is_ok(f, next));
+		fixture_run_ms(f, 60); /* it may have been granted at the last moment */
 	}
 	fixture_free(f);
 }

@@ -70,10 +70,26 @@ static void write_meets_the_lock_before(void **state)
 	assert_second_may_die(f, "b");
 }
 
+/* Master 3 has promised a rival. Master 2 still has a promise when it is asked. */
+static void repair_overtakes_the_confirm(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(5);
+	uint64_t winner = fixture_lock(f, 1, "k", "a", LONG_MS);
+	fixture_run_ms(f, 1);
+	(void)fixture_lock(f, 3, "k", "rival", LONG_MS);
+	fixture_delay(f, 1, 2, MSG_CONFIRM);
+	succeeds(f, winner);
+	fixture_run_ms(f, 400);
+	fixture_let_go(f);
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(repair_overtakes_the_confirm),
 		cmocka_unit_test(extension_meets_the_lock_before),
 		cmocka_unit_test(write_meets_the_lock_before),
 	};

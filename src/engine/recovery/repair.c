@@ -407,7 +407,6 @@ static void prefer_later_lock(struct repair *h, const struct sync_entry *s)
 	bool is_lock = !(s->flags & (SYNC_SHADOW | SYNC_GONE | SYNC_UNCONFIRMED));
 	if (!is_lock || ballot_eq(s->uid, h->uid))
 		return;
-	h->unsaid |= h->reports > 0;
 	if (s->uid.n <= h->uid.n)
 		return;
 	h->uid = (struct ballot){0};
@@ -432,6 +431,7 @@ static void checked(struct engine *e, struct repair *h, const struct sync_entry 
 		return;
 	h->uid = s->uid;
 	h->reports += !promised;
+	h->unsaid |= !promised; /* the others may have yet to hear of its grant */
 	if (h->reports >= e->masters.blocking || h->holders >= e->masters.majority)
 		stop_voting(e, h);
 }
