@@ -85,10 +85,32 @@ static void repair_overtakes_the_confirm(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* Master 3 looks for one write, and finds the next one, which has renewed the lease. */
+static void fetched_write_brings_its_end(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(1);
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	succeeds(f, fixture_update(f, 1, "k", "a", "b"));
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 50);
+	struct op_request renewal = {.kind = OP_UPDATE,
+		.key = bytes_str("k"),
+		.value = bytes_str("b"),
+		.new_value = bytes_str("c"),
+		.has_ttl = true,
+		.ttl_ms = LONG_MS};
+	succeeds(f, fixture_op(f, 1, renewal));
+	fixture_let_go(f);
+	assert_second_may_die(f, "c");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(fetched_write_brings_its_end),
 		cmocka_unit_test(repair_overtakes_the_confirm),
 		cmocka_unit_test(extension_meets_the_lock_before),
 		cmocka_unit_test(write_meets_the_lock_before),

@@ -450,6 +450,7 @@ static void check_value(
 	h->writers += version_cmp(s->vb, h->written) == 0;
 	if (h->writers < e->masters.majority)
 		return;
+	repair_end(e, lease_at(e, ref), s);
 	lease_learn_value(e, h->hash, ref, s);
 	give_up(e, h);
 }
