@@ -405,7 +405,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 		return;
 	}
 	op->state = OPS_LOCK_BACKOFF;
-	op_retry_later(e, op);
+	round_retry_later(e, op);
 	if (rivals && !keeps_seat)
 		give_way(e, op);
 }

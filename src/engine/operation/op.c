@@ -301,22 +301,6 @@ const struct op *op_other_racer(const struct engine *e, const struct op *op)
 	return races && racer->hash == op->hash && racer->kind == op->kind ? racer : NULL;
 }
 
-/* A change of the masters wakes the waiters of all keys. While too few masters vote, they pause the
- * longer the more they are, or no time would be left to learn the slots. */
-static uint64_t crowd_pause_ns(const struct engine *e, const struct op *op)
-{
-	if (!op->in_queue || op->state != OPS_LOCK_BACKOFF || op->prev.n != 0)
-		return 0;
-	unsigned learners = round_count(e, op, VERDICT_RESYNC);
-	unsigned voters =
-		count_bits(op->answered == 0 ? masters_reachable(e, op->slot) : op->asked);
-	uint64_t until_ns = op->deadline_ns - e->cfg.op_timeout_ms * NS_PER_MS;
-	if (voters - learners >= e->masters.majority || e->now.fast_ns >= until_ns)
-		return 0;
-	uint64_t pause_ns = repeat_load_ns(e), left_ns = until_ns - e->now.fast_ns;
-	return pause_ns < left_ns ? pause_ns : left_ns;
-}
-
 /* Decorrelated jitter over the round-trip time (protocol.md 2.6). */
 void op_retry_later(struct engine *e, struct op *op)
 {
@@ -332,9 +316,9 @@ void op_retry_later(struct engine *e, struct op *op)
 		op->state = OPS_RETRY;
 	if (op->kind == OP_READ_QUORUM)
 		op->heard = (uint8_t)count_bits(op->answered);
-	uint64_t due_ns = e->now.fast_ns + op->backoff_ns + crowd_pause_ns(e, op);
 	round_reset(e, op);
 	op->round = (op->round + 1) & ROUND_MASK;
+	uint64_t due_ns = e->now.fast_ns + op->backoff_ns;
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
 

@@ -104,6 +104,8 @@ unsigned round_patience_for_accepted(const struct engine *e, const struct op *op
 /* True: fewer than a majority are linked, but the masters changed a moment ago, so the operation
  * tries again later. */
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask);
+/* op_retry_later(), and later still for one of many waiters that find too few masters voting. */
+void round_retry_later(struct engine *e, struct op *op);
 /* True: all have answered, and masters that could not vote may do so in a moment. */
 bool round_is_early(const struct engine *e, const struct op *op);
 /* T_again: what the next holder depends on is sent again after so long without an answer. */

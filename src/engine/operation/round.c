@@ -64,6 +64,29 @@ unsigned round_patience_for_accepted(const struct engine *e, const struct op *op
 	return 0;
 }
 
+/* A change of the masters wakes the waiters of all keys. While too few masters vote, they pause the
+ * longer the more they are, or no time would be left to learn the slots. */
+static uint64_t crowd_pause_ns(const struct engine *e, const struct op *op)
+{
+	if (!op->in_queue || op->state != OPS_LOCK_BACKOFF || op->prev.n != 0)
+		return 0;
+	unsigned learners = round_count(e, op, VERDICT_RESYNC);
+	unsigned voters =
+		count_bits(op->answered == 0 ? masters_reachable(e, op->slot) : op->asked);
+	uint64_t until_ns = op->deadline_ns - e->cfg.op_timeout_ms * NS_PER_MS;
+	if (voters - learners >= e->masters.majority || e->now.fast_ns >= until_ns)
+		return 0;
+	return at_most(repeat_load_ns(e), until_ns - e->now.fast_ns);
+}
+
+void round_retry_later(struct engine *e, struct op *op)
+{
+	uint64_t more_ns = crowd_pause_ns(e, op);
+	op_retry_later(e, op);
+	if (more_ns != 0)
+		op_timer(e, op, at_most(op->timer_ns + more_ns, op->deadline_ns));
+}
+
 bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
 {
 	if (count_bits(mask) >= e->masters.majority)
@@ -71,7 +94,7 @@ bool round_put_off(struct engine *e, struct op *op, uint16_t mask)
 	recovery_first(e, op->slot); /* this master's own vote may be what is missing */
 	if (!config_is_fresh(e) || e->now.fast_ns >= op->deadline_ns)
 		return false;
-	op_retry_later(e, op);
+	round_retry_later(e, op);
 	return true;
 }
 
