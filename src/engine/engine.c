@@ -396,7 +396,7 @@ static void on_status(struct engine *e, enum node_status status, uint64_t floor_
 
 /* The part that fills a step comes last in the next one. Else rounds that are repeated because a
  * slot does not vote would keep it from being learnt. */
-static void tick_in_turns(struct engine *e)
+__attribute__((noinline)) static void tick_in_turns(struct engine *e)
 {
 	static void (*const parts[])(struct engine * e) = {config_tick, ops_tick, leases_tick,
 		recovery_tick, repairs_tick, silence_tick, tickets_tick, logs_tick, copies_tick};

@@ -145,7 +145,7 @@ static bool within_budget(const struct shard *s, const struct client_conn *conn,
 	       client_unsent_bytes(conn) <= s->cfg.output_max_bytes - bytes;
 }
 
-static void too_slow(struct shard *s, struct client_conn *conn)
+__attribute__((cold, noinline)) static void too_slow(struct shard *s, struct client_conn *conn)
 {
 	s->clients->closed_slow++;
 	log_warn("client %s reads too slowly: %.1f MiB unsent, closed", conn->link->addr,
@@ -153,7 +153,7 @@ static void too_slow(struct shard *s, struct client_conn *conn)
 	client_drop(s, conn, false);
 }
 
-bool reply_room(struct shard *s, struct client_conn *conn, size_t bytes)
+inline bool reply_room(struct shard *s, struct client_conn *conn, size_t bytes)
 {
 	if (!within_budget(s, conn, bytes)) {
 		too_slow(s, conn);
