@@ -262,6 +262,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_SLOW] = "heal-slow",
 	[MUTANT_HEAL_LOCKS_ONLY] = "heal-locks-only",
 	[MUTANT_HEAL_LATE_VOTE] = "heal-late-vote",
+	[MUTANT_HEAL_BEHIND] = "heal-behind",
 	[MUTANT_HEAL_HIDDEN] = "heal-hidden",
 	[MUTANT_HEAL_UNADOPTED] = "heal-unadopted",
 	[MUTANT_HEAL_LONG] = "heal-long",

@@ -101,8 +101,11 @@ static void old_copy_hides_no_unconfirmed_lock(void **state)
 	assert_true(fixture_is_ok(f, fixture_release(f, COORDINATOR, "k", "old")));
 	fixture_lock_ok(f, COORDINATOR, "k", "new", 60000);
 	fixture_crash(f, COORDINATOR);
+	fixture_delay_reply(f, 0, 3, MSG_READ); /* the repair is due before the copy is ruled out */
 	fixture_missed(f, 3);
-	fixture_run_ms(f, 3000);
+	fixture_run_ms(f, 600);
+	fixture_let_go(f);
+	fixture_run_ms(f, 2400);
 	fixture_crash(f, 2);
 	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "new", 60000)), OUT_OK);
 	fixture_free(f);

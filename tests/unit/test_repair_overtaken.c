@@ -106,10 +106,50 @@ static void fetched_write_brings_its_end(void **state)
 	assert_second_may_die(f, "c");
 }
 
+/* Danger: each one begins a repair, and a rolling restart takes seconds longer for each master. */
+static void extensions_of_strangers_hold_up_no_restart(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(1);
+	succeeds(f, fixture_lock(f, 1, "k", "a", LONG_MS));
+	fixture_resync(f, 3);
+	for (unsigned ms = 0; ms < 500; ms += 100) {
+		assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "stranger", LONG_MS)),
+			OUT_NOTOWNER);
+		fixture_run_ms(f, 100);
+	}
+	assert_true(fixture_is_active(f, 3));
+	fixture_free(f);
+}
+
+static void extension_meets_the_promise_of_a_rival(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	succeeds(f, fixture_lock(f, 2, "other", "v", LONG_MS));
+	struct msg rival = {.type = MSG_TRYLOCK,
+		.key = bytes_str("k"),
+		.uid = {engine_hlc(f->node[2].engine), 1},
+		.lease_ms = LONG_MS,
+		.node = 2,
+		.flags = MSG_HAS_VALUE,
+		.value = bytes_str("rival")};
+	fixture_run_ms(f, 10);
+	fixture_msg(f, 2, 3, rival);
+	fixture_run_ms(f, 2);
+	assert_int_equal(fixture_stats(f, 3).promises, 1);
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	fixture_msg(f, 2, 3, (struct msg){.type = MSG_ABORT, .key = rival.key, .uid = rival.uid});
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(extension_meets_the_promise_of_a_rival),
+		cmocka_unit_test(extensions_of_strangers_hold_up_no_restart),
 		cmocka_unit_test(fetched_write_brings_its_end),
 		cmocka_unit_test(repair_overtakes_the_confirm),
 		cmocka_unit_test(extension_meets_the_lock_before),
