@@ -43,8 +43,18 @@ static void room_for_all(struct engine_config *cfg)
 	cfg->max_ops = cfg->max_leases = 4 * KEYS;
 }
 
-/* A master is removed, and no report has come yet. At node 1 a client wants each key. */
-static struct fixture *crowd_in_a_change(uint64_t wait_ms, uint64_t *ret_last)
+static struct op_request lock(uint64_t wait_ms)
+{
+	return (struct op_request){.kind = OP_LOCK,
+		.value = bytes_str("v"),
+		.has_ttl = true,
+		.ttl_ms = TTL_MS,
+		.wait = wait_ms != 0,
+		.wait_ms = wait_ms};
+}
+
+/* A master is removed, and no report has come yet. At node 1 a client asks for each key. */
+static struct fixture *crowd_in_a_change(struct op_request each, uint64_t *ret_last)
 {
 	struct fixture *f = fixture_new(REMOVED, room_for_all);
 	struct engine_members before = fixture_members(f, 1),
@@ -54,8 +64,8 @@ static struct fixture *crowd_in_a_change(uint64_t wait_ms, uint64_t *ret_last)
 	for (unsigned i = 0; i < KEYS; i++) {
 		char key[16];
 		(void)snprintf(key, sizeof key, "k%u", i);
-		*ret_last = wait_ms == 0 ? fixture_lock(f, 1, key, "v", TTL_MS)
-					 : fixture_lock_wait(f, 1, key, "v", TTL_MS, wait_ms);
+		each.key = bytes_str(key);
+		*ret_last = fixture_op(f, 1, each);
 	}
 	return f;
 }
@@ -66,7 +76,7 @@ static void retries_leave_recovery_its_turn(void **state)
 {
 	(void)state;
 	uint64_t last = 0;
-	struct fixture *f = crowd_in_a_change(0, &last);
+	struct fixture *f = crowd_in_a_change(lock(0), &last);
 	f->n_rules = 0;
 	fixture_lose_reply(f, 0, 2, MSG_SYNC);
 	fixture_lose_reply(f, 0, 3, MSG_SYNC);
@@ -87,7 +97,7 @@ static void waiters_retry_less_often_the_more_they_are(void **state)
 	(void)state;
 	enum { LOAD_MS = KEYS / 100, FOR_MS = 3 * LOAD_MS };
 	uint64_t last = 0;
-	struct fixture *f = crowd_in_a_change(TTL_MS, &last);
+	struct fixture *f = crowd_in_a_change(lock(TTL_MS), &last);
 	uint64_t before = fixture_stats(f, 1).retries;
 	fixture_run_ms(f, FOR_MS);
 	assert_in_range(fixture_stats(f, 1).retries - before, KEYS, KEYS * FOR_MS / LOAD_MS);
@@ -102,7 +112,7 @@ static void end_of_the_wait_ends_that_pause(void **state)
 {
 	(void)state;
 	uint64_t last = 0;
-	struct fixture *f = crowd_in_a_change(TTL_MS, &last);
+	struct fixture *f = crowd_in_a_change(lock(TTL_MS), &last);
 	fixture_let_go(f);
 	fixture_run_ms(f, 10);
 	assert_null(fixture_result(f, last));
@@ -112,10 +122,25 @@ static void end_of_the_wait_ends_that_pause(void **state)
 	fixture_free(f);
 }
 
+/* Danger: a lone waiter sits beside a free key, because many other keys are observed. */
+static void observers_are_no_crowd(void **state)
+{
+	(void)state;
+	uint64_t last = 0;
+	struct fixture *f = crowd_in_a_change((struct op_request){.kind = OP_OBSERVE}, &last);
+	uint64_t waiter = fixture_lock_wait(f, 1, "free", "v", TTL_MS, TTL_MS);
+	f->n_results = 0;
+	fixture_let_go(f);
+	fixture_run_ms(f, 20);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forgotten_attempt_is_not_confirmed),
+		cmocka_unit_test(observers_are_no_crowd),
 		cmocka_unit_test(waiters_retry_less_often_the_more_they_are),
 		cmocka_unit_test(end_of_the_wait_ends_that_pause),
 		cmocka_unit_test(retries_leave_recovery_its_turn),
