@@ -136,10 +136,33 @@ static void observers_are_no_crowd(void **state)
 	fixture_free(f);
 }
 
+static void must_not_wake_all(struct engine *e)
+{
+	(void)e;
+	fail_msg("the observers of all slots are woken");
+}
+
+/* Danger: slots times observers looks, just while holders wait for these slots to vote. */
+static void slot_that_votes_again_wakes_only_its_observers(void **state)
+{
+	(void)state;
+	uint64_t last = 0;
+	struct fixture *f = crowd_in_a_change((struct op_request){.kind = OP_OBSERVE}, &last);
+	struct queue_hooks hooks = *f->node[1].engine->hooks;
+	hooks.all_changed = must_not_wake_all;
+	f->node[1].engine->hooks = &hooks;
+	assert_int_equal(fixture_stats(f, 1).slots_voting, 0);
+	fixture_let_go(f);
+	fixture_run_ms(f, 20);
+	assert_int_equal(fixture_stats(f, 1).slots_voting, f->node[1].cfg.slots);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forgotten_attempt_is_not_confirmed),
+		cmocka_unit_test(slot_that_votes_again_wakes_only_its_observers),
 		cmocka_unit_test(observers_are_no_crowd),
 		cmocka_unit_test(waiters_retry_less_often_the_more_they_are),
 		cmocka_unit_test(end_of_the_wait_ends_that_pause),

@@ -32,7 +32,6 @@ static void vote(struct engine *e, uint16_t slot)
 	e->recovery.slot_state[slot] = SLOT_VOTES;
 	e->recovery.slot_voted[slot] = true;
 	e->recovery.slots_voting++;
-	all_keys_changed(e);
 	e->hooks->copied(e, slot);
 	recovery_look_at(e, e->now.slow_ns);
 }

@@ -168,7 +168,7 @@ static void not_whole(struct engine *e, uint32_t ref)
 		return;
 	e->recovery.slot_state[slot] = SLOT_SILENT;
 	e->copies.whole--;
-	all_keys_changed(e);
+	e->hooks->copied(e, slot);
 }
 
 static void purge(struct engine *e, uint32_t ref)

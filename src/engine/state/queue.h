@@ -94,7 +94,8 @@ struct queue_hooks {
 	void (*lease_over)(struct engine *e, const struct lease *l);
 	/* Any key may look different from now on. */
 	void (*all_changed)(struct engine *e);
-	/* This node's copy of the slot is whole again. Waiters may have missed a change. */
+	/* This node's copy of the slot is whole again, or no longer. Waiters may have missed a
+	 * change. */
 	void (*copied)(struct engine *e, uint16_t slot);
 	/* @op ends, and is in a queue. */
 	void (*left)(struct engine *e, struct op *op);
