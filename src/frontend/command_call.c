@@ -623,8 +623,7 @@ static void hold_grant(struct shard *s, struct call *call, const struct result *
 		client_out_of_memory(s, call->conn);
 }
 
-/* Inline, as a hint for the link: each reply comes this way. */
-inline void client_result(struct shard *s, const struct result *r)
+LINK_INLINE void client_result(struct shard *s, const struct result *r)
 {
 	unsigned home = thread_of_tag(r->tag);
 	if (home >= s->cfg.threads) {

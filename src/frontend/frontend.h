@@ -4,6 +4,14 @@
 
 #include "shard/state/internal.h"
 
+/* Before a definition that each request passes: GCC is to inline it across files. Clang warns of
+ * the static functions that such a one calls. */
+#ifdef __clang__
+#define LINK_INLINE
+#else
+#define LINK_INLINE inline
+#endif
+
 /* ---- client.c: connections, order of replies, operations to and from shards ---- */
 struct clients *clients_new(struct shard *s);
 void clients_free(struct shard *s);

@@ -153,7 +153,7 @@ __attribute__((cold, noinline)) static void too_slow(struct shard *s, struct cli
 	client_drop(s, conn, false);
 }
 
-inline bool reply_room(struct shard *s, struct client_conn *conn, size_t bytes)
+LINK_INLINE bool reply_room(struct shard *s, struct client_conn *conn, size_t bytes)
 {
 	if (!within_budget(s, conn, bytes)) {
 		too_slow(s, conn);
