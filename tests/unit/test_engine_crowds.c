@@ -1,5 +1,5 @@
 /* What shows only beside thousands of operations: steps that are full, and rings that wrap. */
-#include "cluster_fixture.h"
+#include "waiter_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -158,6 +158,36 @@ static void slot_that_votes_again_wakes_only_its_observers(void **state)
 	fixture_free(f);
 }
 
+static void fourth_copies(struct engine_config *cfg)
+{
+	cfg->n_masters = 3;
+	cfg->replica = cfg->self == 4;
+	cfg->replica_interval_ms = 20;
+}
+
+/* Most slots have to follow another log. Danger: the same looks at a replica, or none at all. */
+static void dropped_copy_wakes_only_its_observers(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(4, fourth_copies);
+	fixture_run_ms(f, 300);
+	uint64_t observer =
+		fixture_op(f, 4, (struct op_request){.kind = OP_OBSERVE, .key = bytes_str("k")});
+	assert_int_equal(fixture_reply(f, observer)->event, OBSERVED_RELEASED);
+	f->n_results = 0;
+	struct queue_hooks hooks = *f->node[4].engine->hooks;
+	hooks.all_changed = must_not_wake_all;
+	f->node[4].engine->hooks = &hooks;
+	set_all_ways(f, 1);
+	fixture_sever(f, 4, 1);
+	fixture_sever(f, 4, 2);
+	fixture_run_ms(f, 1000);
+	assert_int_equal(f->n_results, 2);
+	assert_int_equal(f->results[0].r.event, OBSERVED_LOST);
+	assert_int_equal(f->results[1].r.event, OBSERVED_RELEASED);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -167,6 +197,7 @@ int main(void)
 		cmocka_unit_test(waiters_retry_less_often_the_more_they_are),
 		cmocka_unit_test(end_of_the_wait_ends_that_pause),
 		cmocka_unit_test(retries_leave_recovery_its_turn),
+		cmocka_unit_test(dropped_copy_wakes_only_its_observers),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

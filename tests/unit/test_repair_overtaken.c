@@ -144,6 +144,47 @@ static void extension_meets_the_promise_of_a_rival(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* Masters 1 and 2 say STALE. The second TRYLOCK takes the promise of the first from master 3. */
+static void extension_meets_the_attempt_before(void **state)
+{
+	(void)state;
+	enum { COORDINATOR = 4, AHEAD = 1000000 };
+	struct fixture *f = fixture_new_masters(COORDINATOR, 3, fixture_one_slot);
+	set_all_ways(f, 1);
+	succeeds(f, fixture_lock(f, 2, "other", "v", LONG_MS));
+	struct msg seal = {.type = MSG_ABORT,
+		.key = bytes_str("k"),
+		.uid = {engine_hlc(f->node[2].engine) + AHEAD, 1}};
+	fixture_msg(f, 2, 1, seal);
+	fixture_msg(f, 1, 2, seal);
+	uint64_t winner = fixture_lock(f, COORDINATOR, "k", "a", SHORT_MS);
+	f->way_ms[COORDINATOR][3] = 20;
+	succeeds(f, winner);
+	struct op_request renewal = {.kind = OP_EXTEND,
+		.key = bytes_str("k"),
+		.value = bytes_str("a"),
+		.has_token = true,
+		.token = fixture_reply(f, winner)->token,
+		.has_ttl = true,
+		.ttl_ms = LONG_MS};
+	succeeds(f, fixture_op(f, 2, renewal));
+	assert_second_may_die(f, "a");
+}
+
+/* Master 3 misses the RELEASE. A waiter's TRYLOCK, repeated after the grant, ends its copy. */
+static void extension_meets_a_copy_that_the_grant_ends(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	succeeds(f, fixture_lock(f, 1, "k", "old", LONG_MS));
+	fixture_run_ms(f, 1500);
+	fixture_lose(f, 0, 3, MSG_RELEASE);
+	succeeds(f, fixture_release(f, 1, "k", "old"));
+	succeeds(f, fixture_lock_wait(f, 1, "k", "a", SHORT_MS, LONG_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -154,6 +195,8 @@ int main(void)
 		cmocka_unit_test(repair_overtakes_the_confirm),
 		cmocka_unit_test(extension_meets_the_lock_before),
 		cmocka_unit_test(write_meets_the_lock_before),
+		cmocka_unit_test(extension_meets_the_attempt_before),
+		cmocka_unit_test(extension_meets_a_copy_that_the_grant_ends),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
