@@ -6,7 +6,7 @@ engine_files = [
     'table/attempts.c', 'table/gather.c', 'table/journal.c', 'table/lease.c', 'table/names.c',
     'replica/copy.c',
     'recovery/compare.c', 'recovery/expiry.c', 'recovery/repair.c', 'recovery/learn.c', 'recovery/promise.c',
-    'recovery/recovery.c', 'recovery/recovery_queue.c',
+    'recovery/promise_answer.c', 'recovery/recovery.c', 'recovery/recovery_queue.c',
     'master/log.c', 'master/master.c', 'master/report.c',
     'operation/op.c', 'operation/round.c', 'operation/silence.c',
     'queue/hooks.c', 'queue/newcomer.c', 'queue/queue.c', 'queue/observe.c', 'queue/owners.c',

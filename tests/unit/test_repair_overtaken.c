@@ -185,6 +185,37 @@ static void extension_meets_a_copy_that_the_grant_ends(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* The first lease ends before T_promise. */
+static void late_vote_is_verified_at_once(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	succeeds(f, fixture_lock(f, 1, "k", "a", 2000));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	fixture_run_ms(f, 2500);
+	fixture_crash(f, 2);
+	fixture_run_ms(f, SHORT_MS);
+	succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	fixture_free(f);
+}
+
+/* Danger: a repair has the next lock verified, whose release begins a repair, and so on. */
+static void one_stranger_begins_no_chain_of_repairs(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(1);
+	fixture_resync(f, 3);
+	for (unsigned i = 0; i < 12; i++) {
+		succeeds(f, fixture_lock(f, 1, "k", "a", LONG_MS));
+		if (i == 1)
+			(void)fixture_await(f, fixture_extend(f, 1, "k", "stranger", LONG_MS));
+		fixture_run_ms(f, 80);
+		succeeds(f, fixture_release(f, 1, "k", "a"));
+	}
+	assert_true(fixture_is_active(f, 3));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -197,6 +228,8 @@ int main(void)
 		cmocka_unit_test(write_meets_the_lock_before),
 		cmocka_unit_test(extension_meets_the_attempt_before),
 		cmocka_unit_test(extension_meets_a_copy_that_the_grant_ends),
+		cmocka_unit_test(late_vote_is_verified_at_once),
+		cmocka_unit_test(one_stranger_begins_no_chain_of_repairs),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -138,9 +138,11 @@ void promise_ask(struct engine *e, uint32_t ref);
 void promise_ask_if_aborted(struct engine *e, uint32_t ref);
 /* The masters have changed: earlier answers do not count. */
 void promises_forget_answers(struct engine *e);
-void promise_answer(struct engine *e, unsigned from_index, const struct msg *m);
 /* A master asks this coordinator with QUERY. */
 void promise_query(struct engine *e, uint8_t from, const struct msg *m);
+
+/* ---- promise_answer.c ---- */
+void promise_answer(struct engine *e, unsigned from_index, const struct msg *m);
 
 /* ---- expiry.c ---- */
 /* Look at entries whose time has come, a bounded number. */

@@ -242,7 +242,7 @@ static void verify_late_vote(struct engine *e, const struct repair *h, uint32_t 
 {
 	const struct lease *l = lease_at(e, ref);
 	if (l->since_ns >= (int64_t)h->begun_ns && !(l->flags & LEASE_SHORTENED))
-		lease_verify(e, ref);
+		promise_verify_now(e, ref);
 }
 
 /* From here on this key has no vote of ours. */
