@@ -115,6 +115,7 @@ struct engine *engine_init(
 	e->now = *now;
 	e->op_steps = op_steps;
 	e->hooks = &queue_hooks;
+	e->unverified = repair_unverified;
 	config_init(e);
 	e->attempt_ns = cfg->attempt_ms * NS_PER_MS;
 	e->drift_ppm = cfg->drift_ppm;

@@ -216,6 +216,40 @@ static void one_stranger_begins_no_chain_of_repairs(void **state)
 	fixture_free(f);
 }
 
+/* The last FREE that rules the copy out comes between the EXTEND and the TRYLOCK. */
+static void extension_meets_a_copy_that_is_ruled_out(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	succeeds(f, fixture_lock(f, 1, "k", "old", LONG_MS));
+	fixture_run_ms(f, 1500);
+	fixture_lose(f, 0, 3, MSG_RELEASE);
+	succeeds(f, fixture_release(f, 1, "k", "old"));
+	fixture_delay_reply(f, 0, 3, MSG_READ);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 100);
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	fixture_let_go_of(f, MSG_READ);
+	assert_int_equal(fixture_stats(f, 3).dissolved, 1);
+	fixture_let_go(f);
+	assert_second_may_die(f, "a");
+}
+
+/* A reader finds the old copy over before its timer does. */
+static void extension_meets_a_copy_that_a_lookup_ends(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	succeeds(f, fixture_lock(f, 1, "k", "old", 1500));
+	fixture_run_ms(f, 1502);
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	f->now_ns += 15 * UINT64_C(1000000);
+	assert_int_equal(fixture_reply(f, fixture_read(f, 3, "k", false))->outcome, OUT_NULL);
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -230,6 +264,8 @@ int main(void)
 		cmocka_unit_test(extension_meets_a_copy_that_the_grant_ends),
 		cmocka_unit_test(late_vote_is_verified_at_once),
 		cmocka_unit_test(one_stranger_begins_no_chain_of_repairs),
+		cmocka_unit_test(extension_meets_a_copy_that_is_ruled_out),
+		cmocka_unit_test(extension_meets_a_copy_that_a_lookup_ends),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

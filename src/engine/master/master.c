@@ -131,14 +131,6 @@ uint32_t master_vote_on_free_key(
 	return ref;
 }
 
-/* An entry with @flags goes. If it was to be verified, the reason may have been a renewal of the
- * next lock. */
-static void look_behind(struct engine *e, uint64_t hash, uint16_t flags, struct bytes key)
-{
-	if ((flags & (LEASE_VERIFY | LEASE_REMINDED)) == LEASE_VERIFY)
-		repair_hinted(e, hash, key);
-}
-
 static bool on_trylock(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -152,12 +144,10 @@ static bool on_trylock(
 	}
 	bool granted = (m->flags & MSG_GRANTED) != 0;
 	if (ref != 0 && is_promise_of(lease_at(e, ref), m->prev)) {
-		look_behind(e, hash, lease_at(e, ref)->flags, m->key);
 		lease_withdraw(e, hash, ref);
 		ref = 0;
 	}
 	if (ref != 0 && granted && lease_at(e, ref)->token < m->uid.n) {
-		look_behind(e, hash, lease_at(e, ref)->flags, m->key);
 		lease_end(e, hash, ref); /* as CONFIRM does */
 		ref = 0;
 	}
@@ -199,7 +189,6 @@ static bool on_release(
 			return true;
 		}
 		lease_raise_maxn(e, ref, sealed_n);
-		look_behind(e, hash, lease_at(e, ref)->flags, m->key);
 		lease_end(e, hash, ref);
 		reply->flags |= MSG_WAS_LIVE;
 		ref = 0;
@@ -226,17 +215,14 @@ static bool on_release(
 static bool on_abort(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
-	uint16_t flags = 0;
 	reply->verdict = VERDICT_ACK;
 	if (ref != 0 && is_promise_of(lease_at(e, ref), m->uid)) {
-		flags = lease_at(e, ref)->flags;
 		lease_withdraw(e, hash, ref);
 		ref = 0;
 	}
 	seal(e, hash, ref, m->uid.n);
 	if (ref == 0)
 		repair_rival_gone(e, hash, m->key);
-	look_behind(e, hash, flags, m->key); /* only now: it would put off a repair that waits */
 	return ballot_cover(e, m->uid.n);
 }
 

@@ -40,8 +40,6 @@ static void lease_due(struct engine *e, struct due due)
 	bool ended = e->now.slow_ns >= l->end_ns;
 	if (ended) {
 		e->stats.expired += lease_is_live(l);
-		if (l->flags & LEASE_VERIFY) /* the others may have renewed it */
-			repair_later(e, due.hash, lease_key(l));
 		lease_end(e, due.hash, ref);
 		return;
 	}

@@ -116,6 +116,9 @@ void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s);
 void repair_answer(struct engine *e, unsigned from_index, const struct msg *m);
 /* This node is no master any more: the next ticks give up all repairs. */
 void repairs_end(struct engine *e);
+/* @l goes during its verification. The reason for that may have been a renewal: of this lock, if it
+ * has run out, or of the next one. */
+void repair_unverified(struct engine *e, uint64_t hash, const struct lease *l);
 void repairs_tick(struct engine *e);
 
 /* ---- promise.c: promises that nobody confirms, and locks to verify ---- */

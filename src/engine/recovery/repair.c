@@ -200,6 +200,19 @@ void repair_hinted(struct engine *e, uint64_t hash, struct bytes key)
 		repair_later(e, hash, key);
 }
 
+void repair_unverified(struct engine *e, uint64_t hash, const struct lease *l)
+{
+	if ((l->flags & LEASE_IN_REPAIR) || !slot_votes(e, slot_of(e, hash)))
+		return;
+	struct repair *h = repair_of(e, hash, lease_key(l));
+	if (e->now.slow_ns >= l->end_ns)
+		repair_later(e, hash, lease_key(l));
+	else if (h != NULL && h->state == REPAIR_LATER && h->rival)
+		h->again = true; /* a hint would put it off */
+	else if (lease_is_live(l) && !(l->flags & LEASE_REMINDED))
+		repair_hinted(e, hash, lease_key(l));
+}
+
 /* This master's copy of the reported lock, if that has an earlier and different value; or 0. */
 static uint32_t outdated_copy(struct engine *e, uint64_t hash, const struct sync_entry *s)
 {
@@ -307,8 +320,8 @@ static bool worth_it(const struct engine *e, const struct sync_entry *s)
 	       s->remaining_ns + s->held_ns >= e->wait_ns + e->attempt_ns * 3 / 4;
 }
 
-/* This master has a copy of an earlier lock. Its verification alone would start no repair if a
- * RELEASE came before the answers. */
+/* This master has a copy of an earlier lock. The repair notes the reported one, so that it
+ * counts its promises, too. */
 static void repair_behind_copy(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct sync_entry *s)
 {

@@ -163,6 +163,8 @@ struct engine {
 	struct tickets tickets;
 	struct master_silence silence;
 	const struct queue_hooks *hooks;
+	/* Tells recovery that an entry goes during its verification. */
+	void (*unverified)(struct engine *e, uint64_t hash, const struct lease *l);
 	struct engine_stats stats;
 };
 

@@ -262,6 +262,8 @@ void lease_put_in_doubt(struct engine *e, uint32_t ref, struct ballot uid, uint6
 static void end(struct engine *e, uint64_t hash, uint32_t ref, bool wake)
 {
 	struct lease *l = lease_at(e, ref);
+	if (l->flags & LEASE_VERIFY)
+		e->unverified(e, hash, l);
 	key_lease_over(e, l);
 	if (lease_is_visible(l) && e->now.slow_ns < l->end_ns)
 		log_changed(e, hash, l);
