@@ -250,10 +250,29 @@ static void extension_meets_a_copy_that_a_lookup_ends(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* The lock before has won a race, and master 3 does not vote on the key. */
+static void extension_meets_the_repair_of_the_lock_before(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(2);
+	uint64_t winner = fixture_lock(f, 1, "k", "old", SHORT_MS);
+	fixture_run_ms(f, 1);
+	(void)fixture_lock(f, 3, "k", "rival", SHORT_MS);
+	succeeds(f, winner);
+	fixture_run_ms(f, 700);
+	assert_int_equal(fixture_stats(f, 3).resync, 1);
+	f->way_ms[1][3] = 20;
+	succeeds(f, fixture_release(f, 1, "k", "old"));
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(extension_meets_the_repair_of_the_lock_before),
 		cmocka_unit_test(extension_meets_the_promise_of_a_rival),
 		cmocka_unit_test(extensions_of_strangers_hold_up_no_restart),
 		cmocka_unit_test(fetched_write_brings_its_end),

@@ -76,7 +76,7 @@ static bool on_blocked(
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;
 		return answer_if_covered(e, sealed_n, reply);
 	}
-	if ((m->type == MSG_EXTEND || m->type == MSG_ACCEPT) && !(l->flags & LEASE_IN_REPAIR))
+	if (m->type == MSG_EXTEND || m->type == MSG_ACCEPT)
 		repair_hinted(e, hash, m->key);
 	reply->verdict = l->flags & LEASE_IN_REPAIR ? VERDICT_RESYNC : VERDICT_SHADOW;
 	reply->remaining_ns = l->end_ns > e->now.slow_ns ? l->end_ns - e->now.slow_ns : 0;
