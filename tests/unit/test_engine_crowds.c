@@ -188,6 +188,20 @@ static void dropped_copy_wakes_only_its_observers(void **state)
 	fixture_free(f);
 }
 
+/* Nor do WAITFOR and WAITRELEASE cause attempts. */
+static void watchers_are_no_crowd(void **state)
+{
+	(void)state;
+	uint64_t last = 0;
+	struct op_request watch = {.kind = OP_WAITFOR, .wait_ms = TTL_MS};
+	struct fixture *f = crowd_in_a_change(watch, &last);
+	uint64_t waiter = fixture_lock_wait(f, 1, "free", "v", TTL_MS, TTL_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, 20);
+	assert_true(fixture_is_ok(f, waiter));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -198,6 +212,7 @@ int main(void)
 		cmocka_unit_test(end_of_the_wait_ends_that_pause),
 		cmocka_unit_test(retries_leave_recovery_its_turn),
 		cmocka_unit_test(dropped_copy_wakes_only_its_observers),
+		cmocka_unit_test(watchers_are_no_crowd),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,7 +76,7 @@ static uint64_t crowd_pause_ns(const struct engine *e, const struct op *op)
 	uint64_t until_ns = op->deadline_ns - e->cfg.op_timeout_ms * NS_PER_MS;
 	if (voters - learners >= e->masters.majority || e->now.fast_ns >= until_ns)
 		return 0;
-	uint64_t keys = at_most(e->queues.map.count, e->queues.n_waiters) + e->tickets.used;
+	uint64_t keys = e->queues.n_heads + e->tickets.used;
 	return at_most(keys * REPEAT_LOAD_US * 1000, until_ns - e->now.fast_ns);
 }
 

@@ -76,6 +76,7 @@ bool queue_join(struct engine *e, struct op *op, bool watch)
 	op->in_queue = true;
 	l->count++;
 	l->watchers += watch;
+	e->queues.n_heads += l->lock_head == me;
 	e->queues.n_waiters += op->kind != OP_OBSERVE;
 	return true;
 }

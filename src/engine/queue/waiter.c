@@ -348,6 +348,7 @@ void queue_leave(struct engine *e, struct op *op)
 	l->count--;
 	l->watchers -= watch;
 	uint32_t next = l->lock_head;
+	e->queues.n_heads -= was_lock_head && next == 0;
 	if (l->count == 0)
 		queue_drop(e, l);
 	if (was_lock_head && next != 0)

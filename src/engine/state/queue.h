@@ -33,6 +33,7 @@ struct queues {
 	struct queue *pool;
 	uint32_t free, touched;
 	uint64_t n_waiters, n_observers;
+	uint64_t n_heads; /* keys that a LOCK waits for */
 	/* Keys that this node has released while another node waited, by their hash: newcomer.c. */
 	uint16_t waited[WAITED_KEYS];
 };
