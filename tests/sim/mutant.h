@@ -283,6 +283,7 @@ enum mutant {
 	MUTANT_HEAL_LATEST,      /* ... or gives up if too few have the latest one */
 	MUTANT_HEAL_DEMOTED,     /* a master that becomes a replica keeps its repairs */
 	MUTANT_VERIFY_FORGETS,   /* a repair does not wait for the verification of a copy */
+	MUTANT_VERIFY_UNADOPTED, /* a verification keeps a promise that is a lock elsewhere */
 	MUTANT_STICKY_STAYS,     /* a master with a lone promise refuses renewals for ever */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
 	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
@@ -292,16 +293,15 @@ enum mutant {
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
 	MUTANT_HEAL_LATE_VOTE,   /* a vote that comes during a repair is not verified */
-	MUTANT_HEAL_BEHIND, /* no repair begins when a message ends an entry that is being verified
-			     */
-	MUTANT_HEAL_HIDDEN, /* a copy of an earlier lock hides a reported one */
-	MUTANT_HEAL_UNADOPTED,  /* ... or keeps a promise that another master has as a lock */
-	MUTANT_HEAL_LONG,       /* a repaired lock lasts as long as the doubt before it */
-	MUTANT_HEAL_UNASKED,    /* one report of a comparison stops the vote on a key */
-	MUTANT_STOPPED_FORGETS, /* what was released just before an orderly stop comes back */
-	MUTANT_LINGER_NEVER,    /* a master stops before the others have repaired a young lock */
-	MUTANT_LINGER_VOTES,    /* ... or votes for more locks until it stops */
-	MUTANT_LINGER_HOLDING,  /* ... or stops while its RELEASE is under way */
+	MUTANT_HEAL_BEHIND,      /* no repair follows an entry that goes unverified */
+	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
+	MUTANT_HEAL_UNADOPTED,   /* a comparison keeps a promise that is a lock elsewhere */
+	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */
+	MUTANT_HEAL_UNASKED,     /* one report of a comparison stops the vote on a key */
+	MUTANT_STOPPED_FORGETS,  /* what was released just before an orderly stop comes back */
+	MUTANT_LINGER_NEVER,     /* a master stops before the others have repaired a young lock */
+	MUTANT_LINGER_VOTES,     /* ... or votes for more locks until it stops */
+	MUTANT_LINGER_HOLDING,   /* ... or stops while its RELEASE is under way */
 	/* membership, 2.10 */
 	MUTANT_QUORUM_FIXED,     /* as many votes as the first configuration needed */
 	MUTANT_EPOCH_IGNORED,    /* votes of several configurations count together */
