@@ -28,6 +28,12 @@ static void aborted_forget_oldest(struct engine *e)
 	e->table.n_aborted--;
 }
 
+static void note_forgotten(struct engine *e, uint64_t n)
+{
+	if (n > e->table.forgotten_n)
+		e->table.forgotten_n = n;
+}
+
 /* Forgetting too early, when there are too many, is safe: QUERY then gets no answer, as from a dead
  * coordinator. */
 void aborted_remember(struct engine *e, uint64_t n, uint32_t lease_ms)
@@ -35,14 +41,14 @@ void aborted_remember(struct engine *e, uint64_t n, uint32_t lease_ms)
 	if (aborted_find(e, n) != NULL)
 		return;
 	if (e->table.n_aborted == ABORTED_MAX) {
-		uint64_t oldest_n = e->table.aborted[e->table.aborted_head].n;
-		if (oldest_n > e->table.forgotten_n)
-			e->table.forgotten_n = oldest_n;
+		note_forgotten(e, e->table.aborted[e->table.aborted_head].n);
 		aborted_forget_oldest(e);
 	}
 	uint32_t at = (e->table.aborted_head + e->table.n_aborted) % ABORTED_MAX;
-	if (map_insert(&e->table.aborted_map, attempt_hash(e, n), at) != 0)
+	if (map_insert(&e->table.aborted_map, attempt_hash(e, n), at) != 0) {
+		note_forgotten(e, n);
 		return;
+	}
 	uint64_t length_ns = more_drift(e, lease_ms * NS_PER_MS + e->attempt_ns);
 	e->table.aborted[at] = (struct aborted){.n = n, .until_ns = e->now.fast_ns + length_ns};
 	e->table.n_aborted++;
