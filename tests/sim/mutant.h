@@ -182,6 +182,7 @@ enum mutant {
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
 	MUTANT_POLLER_PUTS_OFF, /* each attempt of another client puts off the look of the owner's
 				   waiter */
+	MUTANT_TICK_IN_ORDER,   /* retries come before recovery in each step */
 	MUTANT_CROWD_HASTY,     /* waiters retry as often, however many they are */
 	MUTANT_OWNER_HUNG,      /* a waiter keeps asking a queue owner whose thread hangs */
 	MUTANT_STAND_PUTS_OFF,  /* each repetition makes the queue owner look later */
@@ -276,6 +277,8 @@ enum mutant {
 	MUTANT_HEAL_UNLINKED,    /* ... or not if a link comes after it */
 	MUTANT_HEAL_CHOOSY,      /* only leases above T_wait + 2 T_att are repaired */
 	MUTANT_VALUE_STAYS,      /* a write that was missed stays missed */
+	MUTANT_VALUE_SHORT,      /* a fetched write lacks its renewal */
+	MUTANT_VALUE_EMPTY,      /* an empty value counts as left out */
 	MUTANT_VALUE_HASTY,      /* a master fetches a write of a minority */
 	MUTANT_VALUE_ONCE,       /* a write during the question is not asked for */
 	MUTANT_VALUE_OUTRUN,     /* a refused write without a lease is not verified */
@@ -293,6 +296,8 @@ enum mutant {
 	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
 	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
 	MUTANT_HEAL_LATE_VOTE,   /* a vote that comes during a repair is not verified */
+	MUTANT_HEAL_LATE_SLOW,   /* a late vote is verified after T_promise */
+	MUTANT_HEAL_UNHINTED,    /* a renewal that meets a repair is forgotten */
 	MUTANT_HEAL_BEHIND,      /* no repair follows an entry that goes unverified */
 	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
 	MUTANT_HEAL_UNADOPTED,   /* a comparison keeps a promise that is a lock elsewhere */
