@@ -286,7 +286,6 @@ enum mutant {
 	MUTANT_HEAL_LATEST,      /* ... or gives up if too few have the latest one */
 	MUTANT_HEAL_DEMOTED,     /* a master that becomes a replica keeps its repairs */
 	MUTANT_VERIFY_FORGETS,   /* a repair does not wait for the verification of a copy */
-	MUTANT_VERIFY_UNADOPTED, /* a verification keeps a promise that is a lock elsewhere */
 	MUTANT_STICKY_STAYS,     /* a master with a lone promise refuses renewals for ever */
 	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
 	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */

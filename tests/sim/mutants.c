@@ -269,7 +269,6 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_UNHINTED] = "heal-unhinted",
 	[MUTANT_HEAL_BEHIND] = "heal-behind",
 	[MUTANT_HEAL_HIDDEN] = "heal-hidden",
-	[MUTANT_VERIFY_UNADOPTED] = "verify-unadopted",
 	[MUTANT_HEAL_UNADOPTED] = "heal-unadopted",
 	[MUTANT_HEAL_LONG] = "heal-long",
 	[MUTANT_HEAL_UNASKED] = "heal-unasked",

@@ -68,7 +68,7 @@ unit_tests = [
     ['recovery_last_mover', files('test_recovery_last_mover.c'), [fixture, engine_dep]],
     ['recovery_sealed_stays', files('test_recovery_sealed_stays.c'), [fixture, engine_dep]],
     ['recovery_slow_masters', files('test_recovery_slow_masters.c'), [fixture, engine_dep]],
-    ['verification_ends', files('test_verification_ends.c'), [fixture, engine_dep]],
+    ['promise_beside_lock', files('test_promise_beside_lock.c'), [fixture, engine_dep]],
     ['engine_crowds', files('test_engine_crowds.c'), [fixture, engine_dep]],
     ['repair_overtaken', files('test_repair_overtaken.c'), [fixture, engine_dep]],
     ['recovery_told_promise', files('test_recovery_told_promise.c'), [fixture, engine_dep]],

@@ -89,7 +89,7 @@ static bool ask_fellows(struct engine *e, uint32_t ref)
 	if (lease_is_visible(l) && version_cmp(lease_pb(e, l), lease_vb(e, l)) > 0)
 		m.b = lease_pb(e, l);
 	p->asked_ns = e->now.slow_ns;
-	send_masters(e, e->masters.links_up, &m);
+	send_masters(e, (uint16_t)(e->masters.links_up & ~p->good), &m);
 	return true;
 }
 

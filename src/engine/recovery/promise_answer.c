@@ -40,14 +40,6 @@ static void keep_up(struct engine *e, struct lease *l, const struct msg *m)
 		repair_end(e, l, &theirs);
 }
 
-/* Another master has this promise as a lock. The coordinator may have died before its CONFIRM got
- * here. The lock may also be over, or renewed, so the question is asked anew. */
-static void take_for_lock(struct engine *e, uint32_t ref)
-{
-	lease_confirm(e, hash_bytes(lease_key(lease_at(e, ref))), ref);
-	promise_verify_now(e, ref);
-}
-
 static bool is_asked_for(const struct probe *p, struct ballot uid)
 {
 	return p->uid.cid != 0 ? ballot_eq(uid, p->uid) : uid.n <= p->uid.n;
@@ -64,11 +56,6 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	bool same = m->verdict == VERDICT_LIVE && is_asked_for(p, m->uid);
 	bool without = m->verdict == VERDICT_FREE || (m->verdict == VERDICT_LIVE && !same);
 	struct lease *l = lease_at(e, p->lease);
-	if (same && lease_is_live(l) && (l->flags & LEASE_UNCONFIRMED) &&
-		!(m->flags & MSG_UNCONFIRMED)) {
-		take_for_lock(e, p->lease);
-		return;
-	}
 	if (same) {
 		/* Else the masters would add the way of each answer to one another's ends. */
 		if (end_is_later(e, l, p->asked_ns + m->remaining_ns))
