@@ -268,10 +268,29 @@ static void extension_meets_the_repair_of_the_lock_before(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* A stranger has begun the repair. It is due before the EXTEND has reached master 1. */
+static void verification_overtakes_the_extension(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(1);
+	(void)fixture_await(f, fixture_extend(f, 1, "k", "stranger", LONG_MS));
+	fixture_run_ms(f, 230);
+	fixture_delay(f, 1, 3, MSG_TRYLOCK);
+	fixture_delay(f, 1, 3, MSG_CONFIRM);
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	f->way_ms[2][1] = 40;
+	uint64_t renewal = fixture_extend(f, 2, "k", "a", LONG_MS);
+	fixture_run_ms(f, 3);
+	fixture_let_go(f);
+	succeeds(f, renewal);
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(verification_overtakes_the_extension),
 		cmocka_unit_test(extension_meets_the_repair_of_the_lock_before),
 		cmocka_unit_test(extension_meets_the_promise_of_a_rival),
 		cmocka_unit_test(extensions_of_strangers_hold_up_no_restart),

@@ -254,8 +254,11 @@ static void wait_for_rival(struct engine *e, struct repair *h)
 static void verify_late_vote(struct engine *e, const struct repair *h, uint32_t ref)
 {
 	const struct lease *l = lease_at(e, ref);
-	if (l->since_ns >= (int64_t)h->begun_ns && !(l->flags & LEASE_SHORTENED))
-		promise_verify_now(e, ref);
+	if (l->since_ns < (int64_t)h->begun_ns || (l->flags & LEASE_SHORTENED))
+		return;
+	promise_verify_now(e, ref);
+	if (h->again) /* a renewal that has just come may still be on its way to the others */
+		lease_verify(e, ref);
 }
 
 /* From here on this key has no vote of ours. */
