@@ -298,6 +298,7 @@ enum mutant {
 	MUTANT_HEAL_LATE_SLOW,   /* a late vote is verified after T_promise */
 	MUTANT_HEAL_UNHINTED,    /* a renewal that meets a repair is forgotten */
 	MUTANT_HEAL_LATE_ONCE,   /* a late vote is verified only before its renewal is known */
+	MUTANT_HEAL_LATE_ANEW,   /* a repair that begins anew overlooks a late vote */
 	MUTANT_HEAL_BEHIND,      /* no repair follows an entry that goes unverified */
 	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
 	MUTANT_HEAL_UNADOPTED,   /* a comparison keeps a promise that is a lock elsewhere */

@@ -268,6 +268,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_LATE_SLOW] = "heal-late-slow",
 	[MUTANT_HEAL_UNHINTED] = "heal-unhinted",
 	[MUTANT_HEAL_LATE_ONCE] = "heal-late-once",
+	[MUTANT_HEAL_LATE_ANEW] = "heal-late-anew",
 	[MUTANT_HEAL_BEHIND] = "heal-behind",
 	[MUTANT_HEAL_HIDDEN] = "heal-hidden",
 	[MUTANT_HEAL_UNADOPTED] = "heal-unadopted",

@@ -286,10 +286,26 @@ static void verification_overtakes_the_extension(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* The EXTEND and then the TRYLOCK come while an earlier repair waits for its answers. */
+static void repair_that_begins_anew_knows_the_late_vote(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	(void)fixture_await(f, fixture_extend(f, 2, "k", "stranger", LONG_MS));
+	fixture_run_ms(f, 280);
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	fixture_run_ms(f, 30);
+	fixture_let_go(f);
+	assert_second_may_die(f, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(repair_that_begins_anew_knows_the_late_vote),
 		cmocka_unit_test(verification_overtakes_the_extension),
 		cmocka_unit_test(extension_meets_the_repair_of_the_lock_before),
 		cmocka_unit_test(extension_meets_the_promise_of_a_rival),

@@ -133,13 +133,16 @@ static void give_up(struct engine *e, struct repair *h)
 {
 	uint32_t ref =
 		h->state == REPAIR_WAIT || h->state == REPAIR_ASK ? entry_in_repair(e, h) : 0;
-	uint64_t hash = h->hash;
+	uint64_t hash = h->hash, begun_ns = h->begun_ns;
 	struct bytes key = repair_key(e, h); /* it lasts until the next step */
 	bool again = h->again;
 	struct version missed = h->missed;
 	repair_free(e, h);
 	if (again)
 		look_for_write(e, hash, key, missed);
+	struct repair *next = again ? repair_of(e, hash, key) : NULL;
+	if (next != NULL)
+		next->begun_ns = begun_ns; /* a late vote may have come already */
 	if (ref == 0)
 		return;
 	struct lease *l = lease_at(e, ref);
