@@ -301,10 +301,33 @@ static void repair_that_begins_anew_knows_the_late_vote(void **state)
 	assert_second_may_die(f, "a");
 }
 
+/* The RELEASE reaches master 3 first. Danger: it stops voting for T_wait once more. */
+static void released_lock_is_not_repaired_again(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	fixture_lose(f, 4, 3, MSG_TRYLOCK);
+	succeeds(f, fixture_lock(f, 4, "k", "a", LONG_MS));
+	fixture_let_go(f);
+	fixture_run_ms(f, 500);
+	assert_int_equal(fixture_stats(f, 3).resync, 1);
+	succeeds(f, fixture_extend(f, 4, "k", "a", LONG_MS));
+	fixture_delay(f, 4, 1, MSG_RELEASE);
+	fixture_delay(f, 4, 2, MSG_RELEASE);
+	uint64_t release = fixture_release(f, 4, "k", "a");
+	fixture_run_ms(f, 300);
+	fixture_let_go(f);
+	succeeds(f, release);
+	fixture_run_ms(f, 500);
+	assert_int_equal(fixture_stats(f, 3).resync, 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(released_lock_is_not_repaired_again),
 		cmocka_unit_test(repair_that_begins_anew_knows_the_late_vote),
 		cmocka_unit_test(verification_overtakes_the_extension),
 		cmocka_unit_test(extension_meets_the_repair_of_the_lock_before),
