@@ -299,6 +299,8 @@ enum mutant {
 	MUTANT_HEAL_UNHINTED,    /* a renewal that meets a repair is forgotten */
 	MUTANT_HEAL_LATE_ONCE,   /* a late vote is verified only before its renewal is known */
 	MUTANT_HEAL_LATE_ANEW,   /* a repair that begins anew overlooks a late vote */
+	MUTANT_HEAL_OUTWRITTEN,  /* a sticky write hides a renewal from a comparison */
+	MUTANT_VERIFY_FAILED,    /* verifications renew a write that has failed */
 	MUTANT_HEAL_BEHIND,      /* no repair follows an entry that goes unverified */
 	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
 	MUTANT_HEAL_UNADOPTED,   /* a comparison keeps a promise that is a lock elsewhere */

@@ -323,10 +323,48 @@ static void released_lock_is_not_repaired_again(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 learns the slot during the EXTEND, and then compares with master 1. */
+static void write_overtakes_the_report_of_an_extension(void **state)
+{
+	(void)state;
+	for (unsigned ms = 0; ms < 10; ms++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		set_all_ways(f, 5);
+		f->way_ms[2][3] = 3;
+		succeeds(f, fixture_lock(f, 2, "k", "a", SHORT_MS));
+		fixture_run_ms(f, 2000);
+		fixture_resync(f, 3);
+		fixture_run_ms(f, ms);
+		succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+		succeeds(f, fixture_update(f, 2, "k", "a", "b"));
+		assert_second_may_die(f, "b");
+	}
+}
+
+/* Master 3 alone has taken the write. Danger: verifications renew that copy for ever. */
+static void failed_write_runs_out(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 3, "k", "a", 2 * SHORT_MS);
+	fixture_lose(f, 3, 0, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "a", "b")), OUT_UNKNOWN);
+	fixture_let_go(f);
+	fixture_missed(f, 3);
+	for (unsigned i = 0; i < 6; i++) {
+		succeeds(f, fixture_extend(f, 1, "k", "a", 2 * SHORT_MS));
+		fixture_run_ms(f, 3000);
+	}
+	fixture_assert_copy(f, 3, "k", "a");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(write_overtakes_the_report_of_an_extension),
+		cmocka_unit_test(failed_write_runs_out),
 		cmocka_unit_test(released_lock_is_not_repaired_again),
 		cmocka_unit_test(repair_that_begins_anew_knows_the_late_vote),
 		cmocka_unit_test(verification_overtakes_the_extension),

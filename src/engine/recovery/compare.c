@@ -52,7 +52,10 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		lease_confirm(e, hash, ref);
 		lease_verify(e, ref);
 	}
-	repair_end(e, l, s);
+	/* Sticky writes may have overtaken the report. They shorten nothing. */
+	struct sync_entry theirs = *s;
+	theirs.vb.seq = lease_vb(e, l).seq;
+	repair_end(e, l, &theirs);
 	if (s->flags & SYNC_WRITTEN)
 		repair_value(e, hash, s->key, s->uid, s->vb, s->value);
 }
