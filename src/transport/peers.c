@@ -425,6 +425,8 @@ void peers_adopt(struct shard *s, const struct mail_adopt *a)
 	}
 	peer->own = pl;
 	peer->missed = true; /* what was under way on a link before this one */
+	if (peer->fresh_inc == pl->inc)
+		peer->relinked_at = s->now.mclk;
 	peer->status = a->status;
 	peer->heard_at = s->now.mclk;
 	memcpy(peer->addr, a->peer_addr, sizeof peer->addr);

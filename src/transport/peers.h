@@ -71,6 +71,8 @@ struct peer {
 	uint64_t fresh_inc;      /* ... and whose it was */
 	bool missed;             /* messages may be lost, and the engine has not been told */
 	uint64_t missed_at;      /* when it was told last; 0: never */
+	uint64_t relinked_at;    /* a link was made anew to the same incarnation; 0: never */
+	uint64_t again_at;       /* the engine is to be told once more; 0: not */
 	uint64_t epoch_moved_at; /* its epoch or ours; 0: the engine has been told since */
 	uint64_t dropped_at;     /* this shard has last said NEWS_DROPPED */
 	uint64_t lost_at;        /* ... and NEWS_LOST */

@@ -31,8 +31,6 @@ static void tell_engines(struct shard *s, const struct peer_link *pl)
 		if (i != s->cfg.index)
 			memcpy(mailbox_put(s->mail, i, MAIL_PEER_LINK, sizeof news), &news,
 				sizeof news);
-	log_info("peer %u: link %u may have lost messages, looking for what was missed", pl->node,
-		pl->index);
 	shard_step(s, &(struct event){.type = EV_MISSED});
 }
 
@@ -53,7 +51,7 @@ bool missed_peer_is_late(const struct shard *s, const struct peer *peer)
 bool missed_is_pending(const struct shard *s, const struct peer *peer)
 {
 	bool back_in_epoch = peer->epoch_moved_at != 0 && peer->epoch == s->cfg.members.epoch;
-	return peer->missed || back_in_epoch || missed_peer_is_late(s, peer);
+	return peer->missed || peer->again_at != 0 || back_in_epoch || missed_peer_is_late(s, peer);
 }
 
 /* An earlier comparison would not find what the peer grants until it hears of our epoch. */
@@ -78,11 +76,20 @@ void missed_fresh_frame(struct shard *s, const struct peer_link *pl)
 	}
 	peer->fresh_inc = pl->inc;
 	peer->fresh_at = now;
+	if (peer->again_at != 0 && now >= peer->again_at) {
+		peer->again_at = 0;
+		tell_engines(s, pl);
+	}
 	if (!peer->missed ||
 		(peer->missed_at != 0 && now - peer->missed_at < REST_S * UINT64_C(1000) * PPM))
 		return;
 	peer->missed = false;
 	peer->missed_at = now;
+	/* What the peer has sent to the others during the break may be under way for T_msg. */
+	if (peer->relinked_at != 0 && now < peer->relinked_at + attempt_ns(s))
+		peer->again_at = peer->relinked_at + attempt_ns(s);
+	log_info("peer %u: link %u may have lost messages, looking for what was missed", pl->node,
+		pl->index);
 	tell_engines(s, pl);
 }
 

@@ -284,12 +284,40 @@ static void test_peers_tell_of_a_message_without_room_before_its_link(void **sta
 	lose_before_the_link(fill_the_mailbox);
 }
 
+/* Danger: the peer sends an EXTEND to the others just before the link is back. The comparison gets
+ * there first, and this master's copy ends early. */
+static void test_peers_compare_again_when_messages_of_a_break_have_landed(void **state)
+{
+	struct node n;
+	struct raw links[3];
+	node_init(&n, 1, 2);
+	for (unsigned i = 0; i < 2; i++) {
+		raw_connect(&links[i], &n, 0, 1);
+		send_with_age(&links[i], 0);
+	}
+	for (unsigned ms = 500; ms <= 2000; ms += 500) {
+		world_ns += 500 * MS;
+		send_with_age(&links[1], 0);
+		assert_int_equal(missed_events(&n, 1), ms < 1000 ? 1 : 2);
+		assert_int_equal(info_of(&n, 0, RAW_ID).missed, ms < 1000);
+	}
+	/* The next break waits for the end of the rest, and then one comparison is enough. */
+	raw_connect(&links[2], &n, 0, 1);
+	for (unsigned ms = 2500; ms <= 12000; ms += 500) {
+		world_ns += 500 * MS;
+		send_with_age(&links[2], 0);
+		assert_int_equal(missed_events(&n, 1), ms < 5000 ? 2 : 3);
+	}
+	node_fini(&n);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_peers_notice_that_something_was_missed),
+		TEST(test_peers_compare_again_when_messages_of_a_break_have_landed),
 		TEST(test_peers_notice_a_short_break),
 		TEST(test_peers_notice_a_dropped_message),
 		TEST(test_peers_notice_a_newcomer_that_may_have_granted),
