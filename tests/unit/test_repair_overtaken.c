@@ -301,28 +301,6 @@ static void repair_that_begins_anew_knows_the_late_vote(void **state)
 	assert_second_may_die(f, "a");
 }
 
-/* The RELEASE reaches master 3 first. Danger: it stops voting for T_wait once more. */
-static void released_lock_is_not_repaired_again(void **state)
-{
-	(void)state;
-	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
-	fixture_lose(f, 4, 3, MSG_TRYLOCK);
-	succeeds(f, fixture_lock(f, 4, "k", "a", LONG_MS));
-	fixture_let_go(f);
-	fixture_run_ms(f, 500);
-	assert_int_equal(fixture_stats(f, 3).resync, 1);
-	succeeds(f, fixture_extend(f, 4, "k", "a", LONG_MS));
-	fixture_delay(f, 4, 1, MSG_RELEASE);
-	fixture_delay(f, 4, 2, MSG_RELEASE);
-	uint64_t release = fixture_release(f, 4, "k", "a");
-	fixture_run_ms(f, 300);
-	fixture_let_go(f);
-	succeeds(f, release);
-	fixture_run_ms(f, 500);
-	assert_int_equal(fixture_stats(f, 3).resync, 0);
-	fixture_free(f);
-}
-
 /* Master 3 learns the slot during the EXTEND, and then compares with master 1. */
 static void write_overtakes_the_report_of_an_extension(void **state)
 {
@@ -359,13 +337,37 @@ static void failed_write_runs_out(void **state)
 	fixture_free(f);
 }
 
+/* A write is faster than the sticky RELEASE. Only master 5, which repairs the key, acknowledges
+ * that. */
+static void refused_release_ends_no_repair(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(5, fixture_one_slot);
+	fixture_lose(f, 1, 5, MSG_TRYLOCK);
+	succeeds(f, fixture_lock(f, 1, "k", "a", LONG_MS));
+	fixture_let_go(f);
+	succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	fixture_run_ms(f, 500);
+	assert_int_equal(fixture_stats(f, 5).resync, 1);
+	fixture_delay(f, 2, 1, 0);
+	succeeds(f, fixture_update(f, 2, "k", "a", "b"));
+	uint64_t release = fixture_release(f, 1, "k", "a");
+	fixture_let_go(f);
+	assert_int_not_equal(fixture_await(f, release), OUT_OK);
+	fixture_run_ms(f, 10000);
+	fixture_crash(f, 2);
+	fixture_crash(f, 3);
+	succeeds(f, fixture_extend(f, 4, "k", "b", LONG_MS));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(refused_release_ends_no_repair),
 		cmocka_unit_test(write_overtakes_the_report_of_an_extension),
 		cmocka_unit_test(failed_write_runs_out),
-		cmocka_unit_test(released_lock_is_not_repaired_again),
 		cmocka_unit_test(repair_that_begins_anew_knows_the_late_vote),
 		cmocka_unit_test(verification_overtakes_the_extension),
 		cmocka_unit_test(extension_meets_the_repair_of_the_lock_before),

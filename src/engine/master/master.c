@@ -67,13 +67,10 @@ static bool on_blocked(
 		/* Without a guard it comes from a coordinator that has heard a majority. */
 		if (m->type == MSG_RELEASE && m->b.n == 0 && is_doubt_up_to(l, m->uid.n))
 			promise_verify_now(e, ref);
-		bool doubted = l->flags & LEASE_IN_DOUBT;
 		/* A shadow does not know which version a guarded release is of. */
-		bool blind = doubted && m->b.n != 0;
+		bool blind = (l->flags & LEASE_IN_DOUBT) && m->b.n != 0;
 		if ((l->flags & LEASE_IN_REPAIR) && !blind && repair_is_of(e, hash, m->key, m->uid))
 			(void)repair_stop(e, hash, ref);
-		if (m->type == MSG_RELEASE && !doubted)
-			repair_released(e, hash, m->key, m->uid); /* it may have begun anew */
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;
