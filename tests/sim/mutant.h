@@ -262,54 +262,55 @@ enum mutant {
 	MUTANT_CLEAN_FLOORLESS,      /* the floor is forgotten */
 	MUTANT_CLEAN_OUTDATED,       /* an old copy of the state file is believed */
 	MUTANT_KEPT_FORGETS,         /* what an orderly stop has kept is dropped, and counts */
-	MUTANT_STOPPED_TWICE,    /* a master that stops before it votes notes only what it holds */
-	MUTANT_STOPPED_EARLY,    /* the leases of before an orderly stop are not waited for */
-	MUTANT_HEAL_EXTEND_ONLY, /* a write tells no master that it lacks the lock */
-	MUTANT_HEAL_NO_WAIT,     /* key RESYNC without T_wait */
-	MUTANT_HEAL_ANSWERS,     /* the key is voted on meanwhile */
-	MUTANT_HEAL_ONE,         /* one witness */
-	MUTANT_HEAL_RELEASED,    /* what was released meanwhile comes back */
-	MUTANT_HEAL_UNCOVERED,   /* above the ceiling */
-	MUTANT_HEAL_NEVER,       /* what a master has missed is never repaired */
-	MUTANT_HEAL_TRUSTS,      /* a lock that one more master has is not verified */
-	MUTANT_HEAL_SHORT,       /* an extension that was missed stays missed */
-	MUTANT_HEAL_UNPROMISED,  /* a comparison repairs no lock whose CONFIRM was lost */
-	MUTANT_HEAL_UNLINKED,    /* ... or not if a link comes after it */
-	MUTANT_HEAL_CHOOSY,      /* only leases above T_wait + 2 T_att are repaired */
-	MUTANT_VALUE_STAYS,      /* a write that was missed stays missed */
-	MUTANT_VALUE_SHORT,      /* a fetched write lacks its renewal */
-	MUTANT_VALUE_EMPTY,      /* an empty value counts as left out */
-	MUTANT_VALUE_HASTY,      /* a master fetches a write of a minority */
-	MUTANT_VALUE_ONCE,       /* a write during the question is not asked for */
-	MUTANT_VALUE_OUTRUN,     /* a refused write without a lease is not verified */
-	MUTANT_HEAL_NEAREST,     /* a repair keeps to the lock of the first answer */
-	MUTANT_HEAL_LATEST,      /* ... or gives up if too few have the latest one */
-	MUTANT_HEAL_DEMOTED,     /* a master that becomes a replica keeps its repairs */
-	MUTANT_VERIFY_FORGETS,   /* a repair does not wait for the verification of a copy */
-	MUTANT_STICKY_STAYS,     /* a master with a lone promise refuses renewals for ever */
-	MUTANT_HEAL_ASKS_ONE,    /* a comparison keeps to the first master that cannot report */
-	MUTANT_HEAL_ASKS_DEAF,   /* ... or to one that does not answer */
-	MUTANT_HEAL_SHORTENED,   /* a SHORTEN that only renews keeps later ends away, too */
-	MUTANT_HEAL_HASTY,       /* a master is active while it repairs a later lock */
-	MUTANT_HEAL_UNHEARD,     /* ... or before answers and CONFIRMs can have come */
-	MUTANT_HEAL_SLOW,        /* a comparison verifies after T_promise */
-	MUTANT_HEAL_LOCKS_ONLY,  /* ... or verifies no promise */
-	MUTANT_HEAL_LATE_VOTE,   /* a vote that comes during a repair is not verified */
-	MUTANT_HEAL_LATE_SLOW,   /* a late vote is verified after T_promise */
-	MUTANT_HEAL_UNHINTED,    /* a renewal that meets a repair is forgotten */
-	MUTANT_HEAL_LATE_ONCE,   /* a late vote is verified only before its renewal is known */
-	MUTANT_HEAL_LATE_ANEW,   /* a repair that begins anew overlooks a late vote */
-	MUTANT_HEAL_OUTWRITTEN,  /* a sticky write hides a renewal from a comparison */
-	MUTANT_VERIFY_FAILED,    /* verifications renew a write that has failed */
-	MUTANT_HEAL_BEHIND,      /* no repair follows an entry that goes unverified */
-	MUTANT_HEAL_HIDDEN,      /* a copy of an earlier lock hides a reported one */
-	MUTANT_HEAL_UNADOPTED,   /* a comparison keeps a promise that is a lock elsewhere */
-	MUTANT_HEAL_LONG,        /* a repaired lock lasts as long as the doubt before it */
-	MUTANT_HEAL_UNASKED,     /* one report of a comparison stops the vote on a key */
-	MUTANT_STOPPED_FORGETS,  /* what was released just before an orderly stop comes back */
-	MUTANT_LINGER_NEVER,     /* a master stops before the others have repaired a young lock */
-	MUTANT_LINGER_VOTES,     /* ... or votes for more locks until it stops */
-	MUTANT_LINGER_HOLDING,   /* ... or stops while its RELEASE is under way */
+	MUTANT_STOPPED_TWICE,     /* a master that stops before it votes notes only what it holds */
+	MUTANT_STOPPED_EARLY,     /* the leases of before an orderly stop are not waited for */
+	MUTANT_HEAL_EXTEND_ONLY,  /* a write tells no master that it lacks the lock */
+	MUTANT_HEAL_NO_WAIT,      /* key RESYNC without T_wait */
+	MUTANT_HEAL_ANSWERS,      /* the key is voted on meanwhile */
+	MUTANT_HEAL_ONE,          /* one witness */
+	MUTANT_HEAL_RELEASED,     /* what was released meanwhile comes back */
+	MUTANT_HEAL_UNCOVERED,    /* above the ceiling */
+	MUTANT_HEAL_NEVER,        /* what a master has missed is never repaired */
+	MUTANT_HEAL_TRUSTS,       /* a lock that one more master has is not verified */
+	MUTANT_HEAL_SHORT,        /* an extension that was missed stays missed */
+	MUTANT_HEAL_UNPROMISED,   /* a comparison repairs no lock whose CONFIRM was lost */
+	MUTANT_HEAL_UNLINKED,     /* ... or not if a link comes after it */
+	MUTANT_HEAL_CHOOSY,       /* only leases above T_wait + 2 T_att are repaired */
+	MUTANT_VALUE_STAYS,       /* a write that was missed stays missed */
+	MUTANT_VALUE_SHORT,       /* a fetched write lacks its renewal */
+	MUTANT_VALUE_EMPTY,       /* an empty value counts as left out */
+	MUTANT_VALUE_HASTY,       /* a master fetches a write of a minority */
+	MUTANT_VALUE_ONCE,        /* a write during the question is not asked for */
+	MUTANT_VALUE_OUTRUN,      /* a refused write without a lease is not verified */
+	MUTANT_HEAL_NEAREST,      /* a repair keeps to the lock of the first answer */
+	MUTANT_HEAL_LATEST,       /* ... or gives up if too few have the latest one */
+	MUTANT_HEAL_DEMOTED,      /* a master that becomes a replica keeps its repairs */
+	MUTANT_VERIFY_FORGETS,    /* a repair does not wait for the verification of a copy */
+	MUTANT_STICKY_STAYS,      /* a master with a lone promise refuses renewals for ever */
+	MUTANT_HEAL_ASKS_ONE,     /* a comparison keeps to the first master that cannot report */
+	MUTANT_HEAL_ASKS_DEAF,    /* ... or to one that does not answer */
+	MUTANT_HEAL_SHORTENED,    /* a SHORTEN that only renews keeps later ends away, too */
+	MUTANT_HEAL_HASTY,        /* a master is active while it repairs a later lock */
+	MUTANT_HEAL_UNHEARD,      /* ... or before answers and CONFIRMs can have come */
+	MUTANT_HEAL_SLOW,         /* a comparison verifies after T_promise */
+	MUTANT_HEAL_LOCKS_ONLY,   /* ... or verifies no promise */
+	MUTANT_HEAL_LATE_VOTE,    /* a vote that comes during a repair is not verified */
+	MUTANT_HEAL_LATE_SLOW,    /* a late vote is verified after T_promise */
+	MUTANT_HEAL_UNHINTED,     /* a renewal that meets a repair is forgotten */
+	MUTANT_HEAL_LATE_ONCE,    /* a late vote is verified only before its renewal is known */
+	MUTANT_HEAL_LATE_ANEW,    /* a repair that begins anew overlooks a late vote */
+	MUTANT_HEAL_OUTWRITTEN,   /* a sticky write hides a renewal from a comparison */
+	MUTANT_VERIFY_OUTWRITTEN, /* ... or from a verification */
+	MUTANT_VERIFY_FAILED,     /* verifications renew a write that has failed */
+	MUTANT_HEAL_BEHIND,       /* no repair follows an entry that goes unverified */
+	MUTANT_HEAL_HIDDEN,       /* a copy of an earlier lock hides a reported one */
+	MUTANT_HEAL_UNADOPTED,    /* a comparison keeps a promise that is a lock elsewhere */
+	MUTANT_HEAL_LONG,         /* a repaired lock lasts as long as the doubt before it */
+	MUTANT_HEAL_UNASKED,      /* one report of a comparison stops the vote on a key */
+	MUTANT_STOPPED_FORGETS,   /* what was released just before an orderly stop comes back */
+	MUTANT_LINGER_NEVER,      /* a master stops before the others have repaired a young lock */
+	MUTANT_LINGER_VOTES,      /* ... or votes for more locks until it stops */
+	MUTANT_LINGER_HOLDING,    /* ... or stops while its RELEASE is under way */
 	/* membership, 2.10 */
 	MUTANT_QUORUM_FIXED,     /* as many votes as the first configuration needed */
 	MUTANT_EPOCH_IGNORED,    /* votes of several configurations count together */

@@ -361,10 +361,47 @@ static void refused_release_ends_no_repair(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 alone has taken the write. Danger: it takes the end of the value before. */
+static void comparison_renews_no_failed_write(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 3, "k", "a", SHORT_MS);
+	fixture_lose(f, 3, 0, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "a", "b")), OUT_UNKNOWN);
+	fixture_let_go(f);
+	succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	fixture_missed(f, 3);
+	for (unsigned i = 0; i < 6; i++) {
+		fixture_run_ms(f, 3000);
+		succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	}
+	fixture_crash(f, 2);
+	succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	fixture_free(f);
+}
+
+/* Master 3 verifies its late vote. Master 2 answers first, and has yet to get the write. */
+static void write_overtakes_the_answer_to_a_verification(void **state)
+{
+	(void)state;
+	struct fixture *f = third_is_far_from_first(20);
+	f->way_ms[3][1] = 2;
+	succeeds(f, fixture_lock(f, 1, "k", "a", SHORT_MS));
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	fixture_run_ms(f, 240);
+	f->way_ms[1][3] = 1;
+	f->way_ms[1][2] = 20;
+	succeeds(f, fixture_update(f, 1, "k", "a", "b"));
+	assert_second_may_die(f, "b");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(write_overtakes_the_answer_to_a_verification),
+		cmocka_unit_test(comparison_renews_no_failed_write),
 		cmocka_unit_test(refused_release_ends_no_repair),
 		cmocka_unit_test(write_overtakes_the_report_of_an_extension),
 		cmocka_unit_test(failed_write_runs_out),

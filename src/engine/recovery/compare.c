@@ -52,10 +52,9 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		lease_confirm(e, hash, ref);
 		lease_verify(e, ref);
 	}
-	/* Sticky writes may have overtaken the report. They shorten nothing. */
-	struct sync_entry theirs = *s;
-	theirs.vb.seq = lease_vb(e, l).seq;
-	repair_end(e, l, &theirs);
+	repair_end(e, l, s);
+	if (end_is_overtaken(e, l, s->vb, e->now.slow_ns + s->remaining_ns))
+		promise_verify_now(e, ref);
 	if (s->flags & SYNC_WRITTEN)
 		repair_value(e, hash, s->key, s->uid, s->vb, s->value);
 }

@@ -382,6 +382,15 @@ bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns
 	return end_ns > l->end_ns + e->attempt_ns / SAME_PARTS;
 }
 
+bool end_is_overtaken(
+	const struct engine *e, const struct lease *l, struct version vb, uint64_t end_ns)
+{
+	if (!end_is_later(e, l, end_ns) || !lease_is_visible(l) || (l->flags & LEASE_SHORTENED))
+		return false;
+	struct version own = lease_vb(e, l);
+	return vb.n == own.n && vb.cid == own.cid && vb.seq < own.seq;
+}
+
 /* This master may have missed an EXTEND. Then the lock would soon be on too few masters to outlive
  * the next one that is away. Who has missed a SHORTEN reports an older version, or one that it was
  * told of. */
