@@ -424,9 +424,7 @@ void peers_adopt(struct shard *s, const struct mail_adopt *a)
 		link_drop(s, peer->own, "replaced by a new connection");
 	}
 	peer->own = pl;
-	peer->missed = true; /* what was under way on a link before this one */
-	if (peer->fresh_inc == pl->inc)
-		peer->relinked_at = s->now.mclk;
+	missed_new_link(s, pl);
 	peer->status = a->status;
 	peer->heard_at = s->now.mclk;
 	memcpy(peer->addr, a->peer_addr, sizeof peer->addr);

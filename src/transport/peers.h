@@ -71,7 +71,7 @@ struct peer {
 	uint64_t fresh_inc;      /* ... and whose it was */
 	bool missed;             /* messages may be lost, and the engine has not been told */
 	uint64_t missed_at;      /* when it was told last; 0: never */
-	uint64_t relinked_at;    /* a link was made anew to the same incarnation; 0: never */
+	uint64_t relinked_at;    /* the last new link that was worth two comparisons; 0: none */
 	uint64_t again_at;       /* the engine is to be told once more; 0: not */
 	uint64_t epoch_moved_at; /* its epoch or ours; 0: the engine has been told since */
 	uint64_t dropped_at;     /* this shard has last said NEWS_DROPPED */
@@ -137,6 +137,8 @@ unsigned peer_messages(struct shard *s, uint8_t node, uint64_t inc, uint64_t epo
 void tell_control(struct shard *s, enum control_mail what, const struct peer_link *pl);
 
 /* ---- peers_missed.c ---- */
+/* What was under way on a link before @pl is lost. */
+void missed_new_link(struct shard *s, const struct peer_link *pl);
 /* No frame of the peer has come in time for an attempt and some heartbeats. */
 bool missed_peer_is_late(const struct shard *s, const struct peer *peer);
 /* A comparison will follow when the peer is heard again, or when a pause is over. */

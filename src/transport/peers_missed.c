@@ -11,6 +11,8 @@ enum {
 	/* Between two comparisons. An overloaded node is silent for a moment again and again, and a
 	 * comparison does not help it. */
 	REST_S = 5,
+	/* A new link brings a second one within that rest, but only once in so long a time. */
+	TWICE_S = 60,
 	EPOCH_NEWS_PARTS = 4, /* of an attempt: until the peer has heard of our epoch */
 };
 
@@ -59,6 +61,17 @@ static bool is_back_in_epoch(const struct shard *s, const struct peer *peer)
 {
 	return peer->epoch_moved_at != 0 && peer->epoch == s->cfg.members.epoch &&
 	       s->now.mclk - peer->epoch_moved_at >= attempt_ns(s) / EPOCH_NEWS_PARTS;
+}
+
+void missed_new_link(struct shard *s, const struct peer_link *pl)
+{
+	struct peer *peer = s->peers->peer[pl->node];
+	bool flaps = peer->relinked_at != 0 &&
+		     s->now.mclk - peer->relinked_at < TWICE_S * UINT64_C(1000) * PPM;
+
+	peer->missed = true;
+	if (peer->fresh_inc == pl->inc && !flaps)
+		peer->relinked_at = s->now.mclk;
 }
 
 void missed_fresh_frame(struct shard *s, const struct peer_link *pl)

@@ -311,12 +311,31 @@ static void test_peers_compare_again_when_messages_of_a_break_have_landed(void *
 	node_fini(&n);
 }
 
+/* Danger: comparisons follow each other, and a restarted master never becomes active. */
+static void test_peers_compare_twice_only_once_a_minute(void **state)
+{
+	struct node n;
+	struct raw links[5];
+	node_init(&n, 1, 1);
+	for (unsigned i = 0; i < 5; i++) {
+		unsigned before = missed_events(&n, 0);
+		raw_connect(&links[i], &n, 0, 1);
+		for (unsigned s = 0; s < 20; s++) {
+			send_with_age(&links[i], 0);
+			world_ns += 1000 * MS;
+		}
+		assert_int_equal(missed_events(&n, 0) - before, (i > 0) + (i % 3 == 1));
+	}
+	node_fini(&n);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_peers_notice_that_something_was_missed),
+		TEST(test_peers_compare_twice_only_once_a_minute),
 		TEST(test_peers_compare_again_when_messages_of_a_break_have_landed),
 		TEST(test_peers_notice_a_short_break),
 		TEST(test_peers_notice_a_dropped_message),
