@@ -202,10 +202,36 @@ static void watchers_are_no_crowd(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 has missed an extension of each key, and writes overtake the report of that. Danger: its
+ * questions do not fit into one step. */
+static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
+{
+	(void)state;
+	enum { MANY = 2 * EFFECTS_MAX, FIRST_MS = 5000 };
+	char keys[MANY][8];
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lose(f, 2, 3, MSG_EXTEND);
+	for (unsigned i = 0; i < MANY; i++) {
+		(void)snprintf(keys[i], sizeof keys[i], "k%u", i);
+		fixture_lock_ok(f, 2, keys[i], "a", FIRST_MS);
+		assert_true(fixture_is_ok(f, fixture_extend(f, 2, keys[i], "a", TTL_MS)));
+	}
+	fixture_delay_reply(f, 0, 3, MSG_SYNC);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 10);
+	for (unsigned i = 0; i < MANY; i++)
+		assert_true(fixture_is_ok(f, fixture_update(f, 2, keys[i], "a", "b")));
+	fixture_let_go(f);
+	fixture_run_ms(f, FIRST_MS + 100);
+	assert_int_equal(fixture_stats(f, 3).leases, MANY);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forgotten_attempt_is_not_confirmed),
+		cmocka_unit_test(report_with_many_overtaken_ends_fits_into_a_step),
 		cmocka_unit_test(slot_that_votes_again_wakes_only_its_observers),
 		cmocka_unit_test(observers_are_no_crowd),
 		cmocka_unit_test(waiters_retry_less_often_the_more_they_are),
