@@ -301,6 +301,7 @@ enum mutant {
 	MUTANT_HEAL_LATE_ANEW,    /* a repair that begins anew overlooks a late vote */
 	MUTANT_HEAL_OUTWRITTEN,   /* a sticky write hides a renewal from a comparison */
 	MUTANT_VERIFY_OUTWRITTEN, /* ... or from a verification */
+	MUTANT_HEAL_FAILED,       /* a comparison renews a write that has failed */
 	MUTANT_VERIFY_FAILED,     /* verifications renew a write that has failed */
 	MUTANT_HEAL_BEHIND,       /* no repair follows an entry that goes unverified */
 	MUTANT_HEAL_HIDDEN,       /* a copy of an earlier lock hides a reported one */

@@ -271,6 +271,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_LATE_ANEW] = "heal-late-anew",
 	[MUTANT_HEAL_OUTWRITTEN] = "heal-outwritten",
 	[MUTANT_VERIFY_OUTWRITTEN] = "verify-outwritten",
+	[MUTANT_HEAL_FAILED] = "heal-failed",
 	[MUTANT_VERIFY_FAILED] = "verify-failed",
 	[MUTANT_HEAL_BEHIND] = "heal-behind",
 	[MUTANT_HEAL_HIDDEN] = "heal-hidden",

@@ -202,8 +202,8 @@ static void watchers_are_no_crowd(void **state)
 	fixture_free(f);
 }
 
-/* Master 3 has missed an extension of each key, and writes overtake the report of that. Danger: its
- * questions do not fit into one step. */
+/* Master 3 has missed an extension of each key, and writes overtake the report of that. Danger: it
+ * asks about each key, which overfills the step or comes too late. */
 static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
 {
 	(void)state;
@@ -222,6 +222,8 @@ static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
 	for (unsigned i = 0; i < MANY; i++)
 		assert_true(fixture_is_ok(f, fixture_update(f, 2, keys[i], "a", "b")));
 	fixture_let_go(f);
+	fixture_sever(f, 1, 3);
+	fixture_sever(f, 2, 3);
 	fixture_run_ms(f, FIRST_MS + 100);
 	assert_int_equal(fixture_stats(f, 3).leases, MANY);
 	fixture_free(f);

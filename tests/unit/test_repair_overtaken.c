@@ -396,10 +396,54 @@ static void write_overtakes_the_answer_to_a_verification(void **state)
 	assert_second_may_die(f, "b");
 }
 
+/* The old lease is nearly over. Each write drops the answers of a verification. */
+static void several_writes_overtake_the_report_of_an_extension(void **state)
+{
+	(void)state;
+	for (unsigned ms = 0; ms < 10; ms++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		set_all_ways(f, 5);
+		f->way_ms[2][3] = 3;
+		succeeds(f, fixture_lock(f, 2, "k", "a", 2 * SHORT_MS));
+		fixture_run_ms(f, 7500);
+		fixture_resync(f, 3);
+		fixture_run_ms(f, ms);
+		succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+		succeeds(f, fixture_update(f, 2, "k", "a", "b"));
+		succeeds(f, fixture_update(f, 2, "k", "b", "c"));
+		fixture_run_ms(f, 1300);
+		assert_true(fixture_is_active(f, 3));
+		fixture_crash(f, 2);
+		fixture_run_ms(f, SHORT_MS);
+		succeeds(f, fixture_extend(f, 1, "k", "c", LONG_MS));
+		fixture_free(f);
+	}
+}
+
+/* Master 3 alone has taken the write. Danger: its verification never ends, and a thousand of them
+ * leave no probe for other keys. */
+static void failed_write_keeps_no_probe(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 3, "k", "a", LONG_MS);
+	fixture_lose(f, 3, 0, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "a", "b")), OUT_UNKNOWN);
+	fixture_let_go(f);
+	succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	fixture_run_ms(f, 6000);
+	uint64_t messages = f->messages;
+	fixture_run_ms(f, 10000);
+	assert_int_equal(f->messages, messages);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(several_writes_overtake_the_report_of_an_extension),
+		cmocka_unit_test(failed_write_keeps_no_probe),
 		cmocka_unit_test(write_overtakes_the_answer_to_a_verification),
 		cmocka_unit_test(comparison_renews_no_failed_write),
 		cmocka_unit_test(refused_release_ends_no_repair),

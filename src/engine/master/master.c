@@ -418,6 +418,7 @@ static bool on_accept(
 	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_LEARNED);
 	l->flags |= witness ? 0 : LEASE_LEARNED;
 	side->vb = side->pb = m->b;
+	side->pb_ns = e->now.slow_ns;
 	side->last_op = m->op_id;
 	bool shortens = may_shorten(l, m, witness);
 	if (shortens && m->remaining_ns > (m->lease_ms + 1) * NS_PER_MS)

@@ -60,8 +60,7 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 		/* Else the masters would add the way of each answer to one another's ends. */
 		if (end_is_later(e, l, p->asked_ns + m->remaining_ns))
 			keep_up(e, l, m);
-		if (!end_is_overtaken(e, l, m->b, p->asked_ns + m->remaining_ns))
-			note_holder(e, p, (uint16_t)(1u << from_index));
+		note_holder(e, p, (uint16_t)(1u << from_index));
 		repair_value(e, hash_bytes(lease_key(l)), lease_key(l), m->uid, m->b, m->value);
 	}
 	bool sealed = m->n >= p->uid.n;

@@ -111,10 +111,6 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s);
 uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref);
 /* A report is a moment old, so an end that is hardly later than that of @l is the same. */
 bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns);
-/* True if another master tells of a later end, but lacks sticky writes that @l has. These may be on
- * their way there, or have failed: only another answer can tell whether that end holds for @l. */
-bool end_is_overtaken(
-	const struct engine *e, const struct lease *l, struct version vb, uint64_t end_ns);
 /* Another master holds the same instance as @l: take over its end, if that is later. */
 void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s);
 void repair_answer(struct engine *e, unsigned from_index, const struct msg *m);

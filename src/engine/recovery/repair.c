@@ -382,13 +382,15 @@ bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns
 	return end_ns > l->end_ns + e->attempt_ns / SAME_PARTS;
 }
 
-bool end_is_overtaken(
-	const struct engine *e, const struct lease *l, struct version vb, uint64_t end_ns)
+/* True if @vb is older than the value of @l. Sticky writes do not count while the last one may be
+ * on its way to the others: they shorten nothing. Later it may have failed, and must run out. */
+static bool lacks_write(const struct engine *e, const struct lease *l, struct version vb)
 {
-	if (!end_is_later(e, l, end_ns) || !lease_is_visible(l) || (l->flags & LEASE_SHORTENED))
-		return false;
-	struct version own = lease_vb(e, l);
-	return vb.n == own.n && vb.cid == own.cid && vb.seq < own.seq;
+	const struct side *side = l->side == 0 ? NULL : arena_at(&e->table.arena, l->side);
+	bool written = side != NULL && side->pb_ns != 0 && version_cmp(side->pb, side->vb) == 0;
+	if (written && e->now.slow_ns - side->pb_ns < e->attempt_ns)
+		vb.seq = side->vb.seq;
+	return version_cmp(vb, lease_vb(e, l)) < 0;
 }
 
 /* This master may have missed an EXTEND. Then the lock would soon be on too few masters to outlive
@@ -398,8 +400,7 @@ void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s)
 {
 	uint64_t end_ns = e->now.slow_ns + s->remaining_ns;
 	bool known = !(l->flags & LEASE_SHORTENED) && !(s->flags & SYNC_HEARSAY) &&
-		     version_cmp(s->vb, lease_vb(e, l)) >= 0 &&
-		     s->remaining_ns <= remaining_max_ns(e);
+		     !lacks_write(e, l, s->vb) && s->remaining_ns <= remaining_max_ns(e);
 	if (known && end_is_later(e, l, end_ns))
 		lease_take_end(e, l, end_ns);
 }

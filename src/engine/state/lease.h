@@ -58,7 +58,7 @@ _Static_assert(sizeof(struct lease) == 64, "one cache line");
 struct side {
 	struct version vb; /* version of the value */
 	struct version pb; /* promised ballot */
-	uint64_t pb_ns;    /* when promised, slow clock; 0: not by this incarnation */
+	uint64_t pb_ns;    /* when promised or written, slow clock; 0: not by this incarnation */
 	uint64_t last_op;
 	/* While the slot is being learnt: what other masters reported beside the entry's instance.
 	 */
