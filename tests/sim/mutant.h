@@ -183,6 +183,7 @@ enum mutant {
 	MUTANT_POLLER_PUTS_OFF, /* each attempt of another client puts off the look of the owner's
 				   waiter */
 	MUTANT_TICK_IN_ORDER,   /* retries come before recovery in each step */
+	MUTANT_CROWD_WATCHERS,  /* watched keys lengthen the pause of waiters */
 	MUTANT_CROWD_HASTY,     /* waiters retry as often, however many they are */
 	MUTANT_OWNER_HUNG,      /* a waiter keeps asking a queue owner whose thread hangs */
 	MUTANT_STAND_PUTS_OFF,  /* each repetition makes the queue owner look later */
@@ -300,7 +301,9 @@ enum mutant {
 	MUTANT_HEAL_LATE_ONCE,    /* a late vote is verified only before its renewal is known */
 	MUTANT_HEAL_LATE_ANEW,    /* a repair that begins anew overlooks a late vote */
 	MUTANT_HEAL_OUTWRITTEN,   /* a sticky write hides a renewal from a comparison */
-	MUTANT_VERIFY_OUTWRITTEN, /* ... or from a verification */
+	MUTANT_VERIFY_OUTWRITTEN, /* an answer whose later end is left ends a verification */
+	MUTANT_HEAL_END_OPEN,     /* a comparison asks nobody else about an end that it leaves */
+	MUTANT_HEAL_FLOODS,       /* ... or about all of them in one step */
 	MUTANT_HEAL_FAILED,       /* a comparison renews a write that has failed */
 	MUTANT_VERIFY_FAILED,     /* verifications renew a write that has failed */
 	MUTANT_HEAL_BEHIND,       /* no repair follows an entry that goes unverified */

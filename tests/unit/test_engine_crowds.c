@@ -202,11 +202,11 @@ static void watchers_are_no_crowd(void **state)
 	fixture_free(f);
 }
 
-/* Master 3 has missed an extension of each key, and writes overtake the report of that. Danger: it
- * asks about each key, which overfills the step or comes too late. */
-static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
+/* Master 3 has missed an extension of each key. Writes overtake the report of that. @outbid:
+ * a PREPARE does so too, and the master has to ask about each key. Else it gets no further answer.
+ */
+static void overtake_many_ends(bool outbid)
 {
-	(void)state;
 	enum { MANY = 2 * EFFECTS_MAX, FIRST_MS = 5000 };
 	char keys[MANY][8];
 	struct fixture *f = fixture_new(3, fixture_one_slot);
@@ -221,12 +221,26 @@ static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
 	fixture_run_ms(f, 10);
 	for (unsigned i = 0; i < MANY; i++)
 		assert_true(fixture_is_ok(f, fixture_update(f, 2, keys[i], "a", "b")));
+	for (unsigned i = 0; outbid && i < MANY; i++)
+		fixture_promise_to_rival(f, 3, keys[i]);
 	fixture_let_go(f);
-	fixture_sever(f, 1, 3);
-	fixture_sever(f, 2, 3);
+	if (!outbid)
+		fixture_lose(f, 3, 0, 0);
 	fixture_run_ms(f, FIRST_MS + 100);
 	assert_int_equal(fixture_stats(f, 3).leases, MANY);
 	fixture_free(f);
+}
+
+static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
+{
+	(void)state;
+	overtake_many_ends(true);
+}
+
+static void fresh_writes_cause_no_questions(void **state)
+{
+	(void)state;
+	overtake_many_ends(false);
 }
 
 int main(void)
@@ -234,6 +248,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forgotten_attempt_is_not_confirmed),
 		cmocka_unit_test(report_with_many_overtaken_ends_fits_into_a_step),
+		cmocka_unit_test(fresh_writes_cause_no_questions),
 		cmocka_unit_test(slot_that_votes_again_wakes_only_its_observers),
 		cmocka_unit_test(observers_are_no_crowd),
 		cmocka_unit_test(waiters_retry_less_often_the_more_they_are),

@@ -438,10 +438,58 @@ static void failed_write_keeps_no_probe(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 has refused the renewal, and master 1 misses the last write. It may fetch that. */
+static void first_answer_is_of_no_use(bool fetches)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	set_all_ways(f, 2);
+	f->way_ms[2][3] = 20;
+	succeeds(f, fixture_lock(f, 2, "k", "a", 2 * SHORT_MS));
+	fixture_run_ms(f, 1500);
+	succeeds(f, fixture_update(f, 2, "k", "a", "b"));
+	succeeds(f, fixture_extend(f, 1, "k", "b", LONG_MS));
+	fixture_lose(f, 2, 1, MSG_ACCEPT);
+	succeeds(f, fixture_update(f, 2, "k", "b", "c"));
+	fixture_run_ms(f, 30);
+	if (fetches)
+		fixture_missed(f, 1);
+	assert_second_may_die(f, "c");
+}
+
+static void older_value_ends_no_verification(void **state)
+{
+	(void)state;
+	first_answer_is_of_no_use(false);
+}
+
+static void learned_value_ends_no_verification(void **state)
+{
+	(void)state;
+	first_answer_is_of_no_use(true);
+}
+
+/* Master 3 has missed the renewal, and compares with master 1 alone. */
+static void comparison_asks_the_master_that_has_missed_a_write(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	succeeds(f, fixture_lock(f, 2, "k", "a", SHORT_MS));
+	fixture_lose(f, 2, 3, MSG_EXTEND);
+	succeeds(f, fixture_extend(f, 2, "k", "a", LONG_MS));
+	fixture_lose(f, 2, 1, MSG_ACCEPT);
+	succeeds(f, fixture_update(f, 2, "k", "a", "b"));
+	fixture_run_ms(f, 1500);
+	fixture_missed(f, 3);
+	assert_second_may_die(f, "b");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(extension_overtakes_the_vote),
+		cmocka_unit_test(older_value_ends_no_verification),
+		cmocka_unit_test(learned_value_ends_no_verification),
+		cmocka_unit_test(comparison_asks_the_master_that_has_missed_a_write),
 		cmocka_unit_test(several_writes_overtake_the_report_of_an_extension),
 		cmocka_unit_test(failed_write_keeps_no_probe),
 		cmocka_unit_test(write_overtakes_the_answer_to_a_verification),

@@ -38,6 +38,15 @@ void compare_ask(struct engine *e, struct slot_job *j)
 	}
 }
 
+/* One step takes a whole report, and has room for only some questions. */
+static void verify_soon(struct engine *e, uint32_t ref)
+{
+	if (effects_room(e))
+		promise_verify_now(e, ref);
+	else
+		lease_verify(e, ref);
+}
+
 void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 {
 	uint32_t ref = lease_find(e, hash, s->key);
@@ -53,6 +62,8 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		lease_verify(e, ref);
 	}
 	repair_end(e, l, s);
+	if (end_is_open(e, l, e->now.slow_ns + s->remaining_ns))
+		verify_soon(e, ref);
 	if (s->flags & SYNC_WRITTEN)
 		repair_value(e, hash, s->key, s->uid, s->vb, s->value);
 }

@@ -14,11 +14,15 @@ static void drop_idle_side(struct engine *e, struct lease *l)
 }
 
 /* So many hold the instance that the others cannot rule it out: there is nothing to verify, and
- * other entries need the probe. */
-static void note_holder(struct engine *e, struct probe *p, uint16_t by)
+ * other entries need the probe. But if the @end_ns of this holder is left open, the others have
+ * until the next question to answer. */
+static void note_holder(struct engine *e, struct probe *p, uint16_t by, uint64_t end_ns)
 {
 	struct lease *l = lease_at(e, p->lease);
+	bool awaits = !(p->holds & by) && (e->masters.links_up & ~(p->holds | p->good | by)) != 0;
 	p->holds |= by;
+	if (awaits && !(l->flags & LEASE_REMINDED) && end_is_open(e, l, end_ns))
+		return;
 	if (count_bits(p->holds) + 1U < e->masters.majority || !lease_is_live(l))
 		return;
 	promise_drop_answers(e, l);
@@ -60,7 +64,7 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 		/* Else the masters would add the way of each answer to one another's ends. */
 		if (end_is_later(e, l, p->asked_ns + m->remaining_ns))
 			keep_up(e, l, m);
-		note_holder(e, p, (uint16_t)(1u << from_index));
+		note_holder(e, p, (uint16_t)(1u << from_index), p->asked_ns + m->remaining_ns);
 		repair_value(e, hash_bytes(lease_key(l)), lease_key(l), m->uid, m->b, m->value);
 	}
 	bool sealed = m->n >= p->uid.n;

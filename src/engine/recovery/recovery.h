@@ -113,6 +113,8 @@ uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref);
 bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns);
 /* Another master holds the same instance as @l: take over its end, if that is later. */
 void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s);
+/* After repair_end(): true if it has left a later @end_ns, which a third master may vouch for. */
+bool end_is_open(const struct engine *e, const struct lease *l, uint64_t end_ns);
 void repair_answer(struct engine *e, unsigned from_index, const struct msg *m);
 /* This node is no master any more: the next ticks give up all repairs. */
 void repairs_end(struct engine *e);

@@ -405,6 +405,11 @@ void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s)
 		lease_take_end(e, l, end_ns);
 }
 
+bool end_is_open(const struct engine *e, const struct lease *l, uint64_t end_ns)
+{
+	return end_is_later(e, l, end_ns) && lease_is_visible(l) && !(l->flags & LEASE_SHORTENED);
+}
+
 static void ask(struct engine *e, struct repair *h, enum repair_state state)
 {
 	h->state = (uint8_t)state;
