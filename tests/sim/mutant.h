@@ -304,6 +304,7 @@ enum mutant {
 	MUTANT_VERIFY_OUTWRITTEN, /* an answer whose later end is left ends a verification */
 	MUTANT_HEAL_END_OPEN,     /* a comparison asks nobody else about an end that it leaves */
 	MUTANT_HEAL_FLOODS,       /* ... or about all of them in one step */
+	MUTANT_HEAL_ANY_END,      /* ... or about the end that a SHORTEN has cut */
 	MUTANT_HEAL_FAILED,       /* a comparison renews a write that has failed */
 	MUTANT_VERIFY_FAILED,     /* verifications renew a write that has failed */
 	MUTANT_HEAL_BEHIND,       /* no repair follows an entry that goes unverified */

@@ -274,6 +274,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_VERIFY_OUTWRITTEN] = "verify-outwritten",
 	[MUTANT_HEAL_END_OPEN] = "heal-end-open",
 	[MUTANT_HEAL_FLOODS] = "heal-floods",
+	[MUTANT_HEAL_ANY_END] = "heal-any-end",
 	[MUTANT_HEAL_FAILED] = "heal-failed",
 	[MUTANT_VERIFY_FAILED] = "verify-failed",
 	[MUTANT_HEAL_BEHIND] = "heal-behind",

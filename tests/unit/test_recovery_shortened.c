@@ -149,10 +149,32 @@ static void test_earlier_verification_takes_no_old_end(void **state)
 	is_free(f);
 }
 
+/* Master 3 keeps the long end. Danger: each comparison with it verifies all such keys, and beside a
+ * master that hangs no probe is left for others. */
+static void end_of_an_earlier_ballot_is_not_verified(void **state)
+{
+	(void)state;
+	struct fixture *f = held();
+	uint64_t messages[2];
+	fixture_lose(f, 1, 3, MSG_ACCEPT);
+	for (unsigned shortened = 0; shortened < 2; shortened++) {
+		if (shortened)
+			shorten(f);
+		assert_true(fixture_is_ok(f, fixture_extend(f, 1, "k", "V", SHORT_MS)));
+		uint64_t before = f->messages;
+		fixture_missed(f, 2);
+		fixture_run_ms(f, 1000);
+		messages[shortened] = f->messages - before;
+	}
+	assert_int_equal(messages[1], messages[0]);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_comparison_keeps_a_lease_short),
+		cmocka_unit_test(end_of_an_earlier_ballot_is_not_verified),
 		cmocka_unit_test(test_comparison_takes_no_old_end_from_a_newer_write),
 		cmocka_unit_test(test_comparison_takes_no_end_that_a_shorten_has_undone),
 		cmocka_unit_test(test_recovery_keeps_the_end_of_an_older_version),

@@ -62,7 +62,9 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		lease_verify(e, ref);
 	}
 	repair_end(e, l, s);
-	if (end_is_open(e, l, e->now.slow_ns + s->remaining_ns))
+	struct version own = lease_vb(e, l);
+	bool behind = s->vb.n == own.n && s->vb.cid == own.cid && s->vb.seq < own.seq;
+	if (behind && end_is_open(e, l, e->now.slow_ns + s->remaining_ns))
 		verify_soon(e, ref);
 	if (s->flags & SYNC_WRITTEN)
 		repair_value(e, hash, s->key, s->uid, s->vb, s->value);
