@@ -74,8 +74,8 @@ subdir('unit')
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
 place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
-    'place/names.c', 'place/points.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c', 'place/seen.c',
-    'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
+    'place/names.c', 'place/points.c', 'place/rest.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c',
+    'place/seen.c', 'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
     'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
     'trace.c', 'upgrades.c', 'world.c')
@@ -100,6 +100,7 @@ test('place_single_faults', place, suite: 'place', timeout: 600)
 test('place_pairs', python, args: files('place/test_pairs.py'), env: {'PLACE': place.full_path()},
     depends: place, suite: 'place', timeout: 600, priority: 2) # the longest begin first
 test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-20'], suite: 'place', timeout: 600)
+test('place_drawn_rest', place, args: ['--scenario', 'drawn-rest', '--variants', '1-60'], suite: 'place', timeout: 600)
 test('place_drawn_link', place, args: ['--scenario', 'drawn-link', '--variants', '1-300', '--depth', '0'], suite: 'place', timeout: 600)
 if has_first
     test('place_mixed', place, args: ['--mixed', '--scenario', 'lock-release,write,restart,rolling,early-release,remove'],

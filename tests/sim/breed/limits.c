@@ -14,7 +14,7 @@ static bool has_failed(const char *question)
 bool has_failed_a_question(void)
 {
 	static const char *const questions[] = {"abstains:", "blocked:", "extend:", "members:",
-		"order:", "refused:", "release:", "waiter:"};
+		"order:", "refused:", "release:", "rest:", "waiter:"};
 	for (unsigned i = 0; i < sizeof questions / sizeof *questions; i++)
 		if (has_failed(questions[i]))
 			return true;

@@ -99,7 +99,7 @@ class Hunt:
         return rules
 
     def draw_search(self) -> list[str]:
-        name = random.choice(("drawn", "drawn-link") if random.random() < 0.15 else self.scenarios)
+        name = random.choice(("drawn", "drawn-link", "drawn-rest") if random.random() < 0.2 else self.scenarios)
         variant = random.randrange(1, 10000) if name.startswith("drawn") or random.random() < 0.7 else 0
         depth = random.choice((1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 3))
         kinds = self.kinds if depth == 1 else random.sample(self.kinds, 3)

@@ -196,6 +196,7 @@ static void changes_end(struct world *w)
 void ends_check(struct world *w)
 {
 	mend(w);
+	rest_check(w);
 	if (run.crowded)
 		wait_for_all(w);
 	else

@@ -113,6 +113,7 @@ static enum fault_kind fault_at(struct world *w, unsigned kind, unsigned from, u
 		run.touched |= (1u << from | 1u << to) & ~1u;
 		run.striking = trouble_begins(w, TROUBLE_FAULT);
 		variant_struck(w, run.plan->f[i]);
+		rest_struck(run.plan->f[i]);
 		run.last_struck = run.points;
 		run.struck_at = w->now;
 		TRACE(w, "*** %s: %s", point_text(p, text), faults[run.plan->f[i].kind].name);
@@ -168,6 +169,7 @@ void fault_break_link(struct world *w, unsigned a, unsigned b, uint64_t ns)
 	cut(w, b, a, ns);
 	world_push(w, w->now, ITEM_CUT, a, b, w->stream[a][b]);
 	world_push(w, w->now + ns, ITEM_MEND, a, b, 0);
+	rest_link_returns(w, a, b, w->now + ns);
 }
 
 static struct fate strike(struct world *w, unsigned kind, unsigned from, unsigned to)
@@ -275,6 +277,7 @@ void fault_unlink(struct world *w, unsigned id, uint64_t ns)
 		keep_broken(w, id, o, ns);
 		net_link(w, id, o, false);
 		world_push(w, w->now + ns, ITEM_MEND, id, o, 0);
+		rest_link_returns(w, id, o, w->now + ns);
 	}
 }
 

@@ -69,6 +69,13 @@ enum fault_kind {
 	FAULT_KINDS,
 };
 
+/* No master makes up for these before the next request: their simulated links lose messages without
+ * breaking, or a client or the disk is gone. A bit per kind. */
+enum {
+	UNNOTICED = 1 << LOST | 1 << DEAF | 1 << MUTED | 1 << OLD | 1 << PAUSE | 1 << CUTOFF |
+		    1 << HEARS_NOT | 1 << HANGUP | 1 << SLOW | 1 << FULL,
+};
+
 enum { PLAN_MAX = 4, PLAN_TEXT_MAX = PLAN_MAX * (POINT_TEXT_MAX + 12) };
 
 struct placed {
@@ -173,7 +180,7 @@ struct act {
  * have that of a server. */
 enum { SHORT_ATTEMPT_MS = 50, SERVER_ATTEMPT_MS = 1000 };
 
-enum drawn { WRITTEN, DRAWN_ANY, DRAWN_BROKEN_LINK };
+enum drawn { WRITTEN, DRAWN_ANY, DRAWN_BROKEN_LINK, DRAWN_REST };
 
 struct scenario {
 	const char *name, *story;
@@ -197,6 +204,7 @@ struct scenario {
 			   */
 	bool by_options;  /* a node that has lost its file begins in epoch 1 */
 	bool keeps;       /* no EXTEND or RELEASE may fail for one fault that spares its node */
+	bool rests;       /* all masters must agree when the clients are idle: rest.c */
 	bool exact;       /* it has no variants */
 	uint8_t drawn;    /* its variants are scripts of their own: enum drawn */
 	uint16_t older;   /* a bit per node that runs the first release */
@@ -316,6 +324,9 @@ struct run {
 	bool crowded;
 	uint64_t leases_late_ns; /* a master may have begun a lease so late: variants.c */
 	struct muted muted[PLAN_MAX];
+	/* rest.c */
+	bool has_died;  /* a placed fault has ended a node */
+	bool unnoticed; /* a master may have missed messages, and has no reason to compare */
 	/* The points that came by, in order. */
 	uint16_t nth[POINT_KINDS][NODES_MAX + 1][NODES_MAX + 1];
 	struct point point[POINTS_MAX];
@@ -387,6 +398,15 @@ uint64_t waits_held_until(const struct world *w, unsigned key, uint64_t before);
 void waits_check(struct world *w);
 /* Has a waiter had its answer too late? */
 bool waits_were_long(const struct world *w);
+
+/* ---- rest.c ---- */
+
+/* A link is made anew @at that time. A server compares once more an attempt-time later. */
+void rest_link_returns(struct world *w, unsigned a, unsigned b, uint64_t at);
+/* A hook of the simulator. A server that has dropped a message compares. */
+void rest_too_old(struct world *w, unsigned id);
+void rest_struck(struct placed f);
+void rest_check(struct world *w);
 
 /* ---- ends.c ---- */
 void ends_check(struct world *w);

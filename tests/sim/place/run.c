@@ -26,6 +26,7 @@ static const struct schedule hooks = {.message = fault_message,
 	.letter = fault_letter,
 	.stepped = fault_stepped,
 	.agreed = fault_agreed,
+	.too_old = rest_too_old,
 	.wake = script_wake,
 	.operate = script_operate,
 	.clear = snapshot_clear};

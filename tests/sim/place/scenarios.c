@@ -9,6 +9,9 @@
 enum { A, B, C, D };
 #define ACTS  (const struct act[])
 #define N(id) (1u << (id))
+#define AT_REST                                                                                    \
+	.ms = 2400, .attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 40000, .unslewed = true,      \
+	.rests = true, .last_words = true, .without = UNNOTICED
 
 const struct scenario scenarios[] = {
 	{"lock-release", "one client locks and releases, then another one; a third reads",
@@ -747,10 +750,27 @@ const struct scenario scenarios[] = {
 		.max_lease_ms = 4000, .exact = true,
 		.acts = ACTS{{0, A, LOCK, 1, 1500}, {1, A, SHORTEN, 3, 80},
 			{8, B, LOCK_WAIT, 2, 50}, {14, C, LOCK_WAIT, 3, 50}, {0}}},
+	{"rest-renewed", "a holder renews at another master at once, and then is idle", AT_REST,
+		.faults_ms = 20,
+		.acts = ACTS{{0, A, LOCK, 1, 6000}, {0, A, EXTEND, 2, 40000}, {0}}},
+	{"rest-written", "the same between two writes, beside a far master", AT_REST, .far = 3,
+		.faults_from_ms = 20, .faults_ms = 40,
+		.acts = ACTS{{0, A, LOCK, 2, 6000}, {20, A, UPDATE, 2}, {20, A, EXTEND, 1, 40000},
+			{20, A, UPDATE, 2}, {0}}},
+	{"rest-by-write", "a holder renews by a write, and then is idle", AT_REST, .faults_ms = 20,
+		.acts = ACTS{{0, A, LOCK, 1, 6000}, {0, A, SHORTEN, 2, 40000}, {0, A, UPDATE, 2},
+			{0}}},
+	{"rest-next", "a key changes hands, and its new holder renews once", AT_REST,
+		.faults_from_ms = 10, .faults_ms = 30,
+		.acts = ACTS{{0, A, LOCK, 1, 40000}, {10, A, RELEASE, 1}, {12, B, LOCK, 2, 6000},
+			{12, B, EXTEND, 2, 40000}, {0}}},
 	{"drawn", "nothing happens; but each variant is a script of its own, drawn at random",
 		.ms = 10, .drawn = DRAWN_ANY,
 		.without =
 			1u << HANGUP, /* the judges miss what is granted to clients that are gone */
+		.acts = ACTS{{0}}},
+	{"drawn-rest", "the same; holders renew and write at any node, and then are idle", .ms = 10,
+		.drawn = DRAWN_REST, .rests = true, .last_words = true, .without = UNNOTICED,
 		.acts = ACTS{{0}}},
 	{"drawn-link", "the same; one link breaks, and stays broken", .ms = 10,
 		.drawn = DRAWN_BROKEN_LINK, .without = 1u << HANGUP, .acts = ACTS{{0}}},

@@ -107,5 +107,7 @@ uint64_t trouble_print(const struct world *w)
 	}
 	if (run.scenario->keeps && !run.crowded) /* holder_failed() excuses these nodes */
 		print = hash_mix(print, run.touched);
+	if (run.scenario->rests)
+		print = hash_mix(print, 2U * run.has_died + run.unnoticed);
 	return print + run.leases_late_ns;
 }

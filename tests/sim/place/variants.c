@@ -100,7 +100,8 @@ static bool breaks_bare_majority(struct world *w, unsigned id, enum fault_kind f
 
 static bool is_drawn_change(void)
 {
-	return run.scenario->drawn != WRITTEN && run.traits.changes;
+	return run.scenario->drawn != WRITTEN &&
+	       (run.scenario->rests ? run.scenario->membership : run.traits.changes);
 }
 
 void variant_node_struck(struct world *w, unsigned id, enum fault_kind fault)
@@ -116,6 +117,8 @@ void variant_struck(const struct world *w, struct placed f)
 	bool of_news = !point_is_event(f.at) && f.at.kind >= POINT_LETTER;
 	if (!run.scenario->varied)
 		return;
+	/* A verification may overtake it. */
+	run.unnoticed |= f.kind == LATER && f.at.kind == POINT_MSG + MSG_EXTEND;
 	run.crowded |= f.kind == DEAF && is_drawn_change();
 	if (w->churn && (of_news || f.kind == CUTOFF || f.kind == HEARS_NOT || f.kind == DEAF))
 		t->aftermath_ns = NEWS_MS * MS;

@@ -33,7 +33,8 @@ static uint64_t released_at(const struct world *w, const struct record *r)
 /* A lock may have been held until then because of what @r asked for. */
 static uint64_t holds_until(const struct world *w, const struct record *r)
 {
-	bool lends = (r->kind == OP_LOCK || r->kind == OP_EXTEND) && r->client != CLIENTS_MAX;
+	bool lends = (r->kind == OP_LOCK || r->kind == OP_EXTEND || r->exact) &&
+		     r->client != CLIENTS_MAX;
 	bool granted = r->done && !r->optional && r->outcome == OUT_OK;
 	bool maybe =
 		r->done && r->outcome != OUT_HELD && (r->optional || r->outcome == OUT_NOQUORUM);
