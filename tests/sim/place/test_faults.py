@@ -34,6 +34,17 @@ class Faults(unittest.TestCase):
             trace = place(f"lock-release{older}", "--faults", f"CONFIRM 1->3 #1:{fault}", "--trace").stdout
             self.assertEqual(bool(re.search(r"(?s)\*\*\*.*3 -> \d SYNC", trace)), compares, older + fault)
 
+    def test_the_question_at_rest_sees_each_flaw(self) -> None:
+        """No search places these faults there: a master cannot know what it has missed."""
+        for flaw, scenario, *words in (
+                ("lacks the lock", "rest-renewed", "EXTEND 2->3 #1:lost"),
+                ("lacks the last renewal", "drawn-rest~82", "EXTEND 1->3 #1:lost"),
+                ("has an old value", "rest-written", "ACCEPT 2->3 #2:lost"),
+                ("keeps a lock that is over", "drawn-rest~4", "node 3 CONFIRM #1:pause"),
+                ("has only a promise", "rest-renewed", "TRYLOCK 1->2 #1:later, CONFIRM 1->3 #1:reset",
+                 "--mutant", "query-never")):
+            self.assertRegex(place(scenario, "--faults", *words).stdout, rf"rest: master \d {flaw}")
+
     def test_a_search_makes_the_same_runs_each_time(self) -> None:
         said = [place("in-line", "--depth", "2", "--part", "8/8").stdout for _ in range(3)]
         self.assertEqual(len({re.findall(r"(\d+) runs", text)[0] for text in said}), 1)
