@@ -37,7 +37,7 @@ void specimen_print(const struct specimen *sp);
 
 /* ---- limits.c ---- */
 
-enum { LIMITS_KNOWN = 10 };
+enum { LIMITS_KNOWN = 11 };
 
 extern const struct limit {
 	const char *name;

@@ -92,6 +92,17 @@ static bool takes_lock(const struct act *a)
 	return a->what == LOCK || a->what == LOCK_WAIT || a->what == TAKE || a->what == RELOCK;
 }
 
+/* A simulated client forgets its lock when it asks for another one. */
+static bool forgets_its_lock(const struct specimen *sp)
+{
+	bool holds[ACTORS] = {0}, forgets = false;
+	for (const struct act *a = sp->acts; a->what != END; a++) {
+		forgets |= holds[a->who] && (takes_lock(a) || a->what == VANISH);
+		holds[a->who] = takes_lock(a) || (holds[a->who] && a->what != RELEASE);
+	}
+	return forgets && has_failed("rest:") && strstr(violation_text, "is over") != NULL;
+}
+
 static bool has_fault_after_race(const struct specimen *sp)
 {
 	for (const struct act *a = sp->acts; a->what != END; a++)
@@ -124,6 +135,7 @@ const struct limit limits[LIMITS_KNOWN] = {
 	{"a client acts on the lock of another", has_lock_of_two_clients},
 	{"a lease that the judge does not know", has_lease_unknown_to_judge},
 	{"two locks of one value", locks_one_value_twice},
+	{"a client that forgets its lock", forgets_its_lock},
 	{"a fault after a race", has_fault_after_race},
 	{"a fault beside a change of the members", has_fault_beside_change},
 	{"a node that cannot vote on changes yet", abstains_by_right},
