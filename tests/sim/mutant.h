@@ -306,6 +306,7 @@ enum mutant {
 	MUTANT_HEAL_FLOODS,       /* ... or about all of them in one step */
 	MUTANT_HEAL_ANY_END,      /* ... or about the end that a SHORTEN has cut */
 	MUTANT_HEAL_FAILED,       /* a comparison renews a write that has failed */
+	MUTANT_VERIFY_AWAITS,     /* a verification waits for a silent master without end */
 	MUTANT_VERIFY_FAILED,     /* verifications renew a write that has failed */
 	MUTANT_HEAL_BEHIND,       /* no repair follows an entry that goes unverified */
 	MUTANT_HEAL_HIDDEN,       /* a copy of an earlier lock hides a reported one */

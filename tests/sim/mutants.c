@@ -276,6 +276,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_HEAL_FLOODS] = "heal-floods",
 	[MUTANT_HEAL_ANY_END] = "heal-any-end",
 	[MUTANT_HEAL_FAILED] = "heal-failed",
+	[MUTANT_VERIFY_AWAITS] = "verify-awaits",
 	[MUTANT_VERIFY_FAILED] = "verify-failed",
 	[MUTANT_HEAL_BEHIND] = "heal-behind",
 	[MUTANT_HEAL_HIDDEN] = "heal-hidden",

@@ -231,12 +231,14 @@ static void overtake_many_ends(bool outbid)
 	fixture_free(f);
 }
 
+/* Danger: the questions overfill the step, and a CHECK stops the node. */
 static void report_with_many_overtaken_ends_fits_into_a_step(void **state)
 {
 	(void)state;
 	overtake_many_ends(true);
 }
 
+/* Danger: the copies run out before their questions are answered. */
 static void fresh_writes_cause_no_questions(void **state)
 {
 	(void)state;

@@ -422,20 +422,33 @@ static void several_writes_overtake_the_report_of_an_extension(void **state)
 
 /* Master 3 alone has taken the write. Danger: its verification never ends, and a thousand of them
  * leave no probe for other keys. */
-static void failed_write_keeps_no_probe(void **state)
+static void verify_failed_write(bool second_is_silent)
 {
-	(void)state;
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_lock_ok(f, 3, "k", "a", LONG_MS);
 	fixture_lose(f, 3, 0, MSG_ACCEPT);
 	assert_int_equal(fixture_await(f, fixture_update(f, 3, "k", "a", "b")), OUT_UNKNOWN);
 	fixture_let_go(f);
 	succeeds(f, fixture_extend(f, 1, "k", "a", LONG_MS));
+	if (second_is_silent)
+		fixture_lose_reply(f, 2, 3, MSG_READ);
 	fixture_run_ms(f, 6000);
 	uint64_t messages = f->messages;
 	fixture_run_ms(f, 10000);
 	assert_int_equal(f->messages, messages);
 	fixture_free(f);
+}
+
+static void failed_write_keeps_no_probe(void **state)
+{
+	(void)state;
+	verify_failed_write(false);
+}
+
+static void silent_master_keeps_no_probe(void **state)
+{
+	(void)state;
+	verify_failed_write(true);
 }
 
 /* Master 3 has refused the renewal, and master 1 misses the last write. It may fetch that. */
@@ -492,6 +505,7 @@ int main(void)
 		cmocka_unit_test(comparison_asks_the_master_that_has_missed_a_write),
 		cmocka_unit_test(several_writes_overtake_the_report_of_an_extension),
 		cmocka_unit_test(failed_write_keeps_no_probe),
+		cmocka_unit_test(silent_master_keeps_no_probe),
 		cmocka_unit_test(write_overtakes_the_answer_to_a_verification),
 		cmocka_unit_test(comparison_renews_no_failed_write),
 		cmocka_unit_test(refused_release_ends_no_repair),
