@@ -118,6 +118,7 @@ unit_tests = [
     ['waiter_leftovers', files('test_waiter_leftovers.c'), [fixture, engine_dep]],
     ['waiter_forgotten', files('test_waiter_forgotten.c'), [fixture, engine_dep]],
     ['waiter_reminders', files('test_waiter_reminders.c'), [fixture, engine_dep]],
+    ['waiter_timeouts', files('test_waiter_timeouts.c'), [fixture, engine_dep]],
     ['promise_passed_on', files('test_promise_passed_on.c'), [fixture, engine_dep]],
     ['recovery_all_stopped', files('test_recovery_all_stopped.c'), [fixture, engine_dep]],
     ['waiter_succession', files('test_waiter_succession.c'), [fixture, engine_dep]],

@@ -30,13 +30,16 @@ static uint64_t try_due_ns(const struct engine *e, const struct op *op)
 	return op->try_ns < until_ns ? op->try_ns : until_ns;
 }
 
+static uint64_t remind_after_ns(const struct engine *e)
+{
+	return POLL_MS * NS_PER_MS + REMIND_LOADS * repeat_load_ns(e);
+}
+
 /* Where the lock has ended at this node, the queue owner may have missed that: ask_owner(). Else
  * the waiter only reminds it now and then. */
 static void wait_for_turn(struct engine *e, struct op *op)
 {
-	uint64_t pause_ns = op->has_ticket && op->saw_end
-				    ? round_again_ns(e)
-				    : POLL_MS * NS_PER_MS + REMIND_LOADS * repeat_load_ns(e);
+	uint64_t pause_ns = op->has_ticket && op->saw_end ? round_again_ns(e) : remind_after_ns(e);
 	uint64_t look_ns = e->now.fast_ns + pause_ns, due_ns = try_due_ns(e, op);
 	op->looking = (op->has_ticket || op->owner == e->cfg.self) && look_ns < due_ns;
 	op_timer(e, op, op->looking ? look_ns : due_ns);
@@ -72,6 +75,7 @@ static void look_at_last(struct engine *e, struct op *op)
 
 void ticket_note_key(struct engine *e, struct op *head, bool ended)
 {
+	op_queue(e, head)->news_ns = e->now.fast_ns;
 	head->saw_end = ended;
 	if (head->state == OPS_LOCK_PARKED && head->has_ticket)
 		wait_for_turn(e, head);
@@ -97,8 +101,8 @@ static void ask_again_after(struct engine *e, struct op *op, uint64_t again_ns)
 	op_timer(e, op, op->looking ? e->now.fast_ns + again_ns : op->try_ns);
 }
 
-/* With a ticket it is a reminder, and wants no answer. */
-static void stand(struct engine *e, const struct op *op)
+/* A reminder wants no answer. */
+static void stand(struct engine *e, const struct op *op, bool reminds)
 {
 	struct msg m = {.type = MSG_STAND,
 		.flags = is_untried(op) ? MSG_UNTRIED : 0,
@@ -106,8 +110,16 @@ static void stand(struct engine *e, const struct op *op)
 		.key = op_key(e, op),
 		.n = op->place,
 		.remaining_ns = lock_wait_until_ns(e, op) - e->now.fast_ns,
-		.req = op->has_ticket ? 0 : (uint64_t)op->round << 32 | (op->index + 1)};
+		.req = reminds ? 0 : (uint64_t)op->round << 32 | (op->index + 1)};
 	send_node(e, op->owner, &m);
+}
+
+static void remind_owner(struct engine *e, const struct op *op)
+{
+	if (op->owner == e->cfg.self)
+		ticket_remind(e, op->hash, op_key(e, op));
+	else if (op->owner != 0)
+		stand(e, op, true);
 }
 
 /* While the key is free here, the waiter that was woken may still be on its way. */
@@ -135,14 +147,14 @@ bool ticket_look(struct engine *e, struct op *op)
 		ask_owner(e, op);
 	} else if (op->has_ticket) {
 		wait_for_turn(e, op);
-		stand(e, op);
+		remind_owner(e, op);
 	} else if (op->owner != e->cfg.self) {
 		/* The message was lost, or its answer. */
 		ask_again_after(e, op, round_again_ns(e));
-		stand(e, op);
+		stand(e, op, false);
 	} else if (op->looks == 0 && end_is_noticed(e, op->hash, op_key(e, op))) {
 		wait_for_turn(e, op);
-		ticket_remind(e, op->hash, op_key(e, op));
+		remind_owner(e, op);
 	} else {
 		look_as_owner(e, op);
 		/* Perhaps it is the first itself. */
@@ -172,12 +184,14 @@ void ticket_ask(struct engine *e, struct op *op)
 	op->try_ns = op->timer_ns;
 	uint64_t first_ns = ASK_AGAIN_MS * NS_PER_MS, rtts_ns = ASK_AGAIN_RTTS * e->rtt_ns;
 	ask_again_after(e, op, first_ns > rtts_ns ? first_ns : rtts_ns);
-	stand(e, op);
+	stand(e, op, false);
 }
 
 void lock_park(struct engine *e, struct op *op, uint64_t look_again_ns)
 {
 	CHECK_SLOW(op->in_queue && op->wait);
+	if (op->state != OPS_LOCK_PARKED)
+		op_queue(e, op)->news_ns = e->now.fast_ns;
 	round_reset(e, op);
 	op->round = (op->round + 1) & ROUND_MASK;
 	op->state = OPS_LOCK_PARKED;
@@ -199,6 +213,16 @@ static bool may_adopt(const struct engine *e, const struct op *next, const struc
 	       (left->quorum_seen == 0 || bytes_eq(op_value(e, next), op_value(e, left)));
 }
 
+/* The timers begin anew with each head. Where waits keep ending, none of them may ever be due. */
+static void make_up_for_timers(struct engine *e, struct op *head)
+{
+	bool overdue = e->now.fast_ns - op_queue(e, head)->news_ns >= remind_after_ns(e);
+	if (!overdue || e->now.fast_ns >= lock_wait_until_ns(e, head))
+		return;
+	op_run_later(e, head);
+	remind_owner(e, head);
+}
+
 void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left)
 {
 	/* An attempt has used up what @left had seen, and the key may still be free. */
@@ -208,6 +232,8 @@ void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left
 	next->refusal = OUT_HELD;  /* known without trying, unless nobody has tried */
 	next->owner = left->owner; /* it has the ticket of this node to give back */
 	next->owner_lost = left->owner_lost;
+	if (has_tried)
+		op_queue(e, next)->news_ns = e->now.fast_ns;
 	if (next->adopting) { /* that goes on */
 		next->called = tries;
 		return;
@@ -220,6 +246,7 @@ void lock_next_in_queue(struct engine *e, struct op *next, const struct op *left
 	next->yields = is_untried(left);
 	/* A waiter that leaves does not pass the lock on: another node may have a lower ticket. */
 	lock_park(e, next, (left->quorum_seen != 0 ? left->ttl_ms : POLL_MS) * NS_PER_MS);
+	make_up_for_timers(e, next);
 }
 
 void ticket_give_back(struct engine *e, const struct op *op)

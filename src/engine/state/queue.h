@@ -24,6 +24,7 @@ struct queue {
 	uint32_t next_free;
 	uint64_t first_until; /* a waiter with a lower place is before all that the queue owner
 			       * knows of */
+	uint64_t news_ns; /* fast clock: a head has last tried, or a lock has begun or ended here */
 };
 
 enum { WAITED_KEYS = 256 };
