@@ -214,7 +214,7 @@ enum mutant {
 	MUTANT_REMIND_NEVER,      /* a waiter does not repeat a STAND that was answered */
 	MUTANT_NEXT_UNTRIED,      /* where waits keep ending, no head tries */
 	MUTANT_NEXT_MUTE,         /* ... or reminds the queue owner */
-	MUTANT_NEXT_EAGER,        /* ... or each head tries */
+	MUTANT_NEXT_EAGER,        /* ... or it tries although the owner answers */
 	MUTANT_REMIND_LENGTHENS,  /* a queue owner takes over later ends when a waiter reminds it */
 	MUTANT_OWNER_SILENT,      /* a master that has lost its power keeps its queues */
 	MUTANT_OWNER_DEAF,        /* ... or one that still sends, but hears nothing */

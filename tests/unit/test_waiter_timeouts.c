@@ -91,40 +91,73 @@ static void short_waits_get_past_a_hung_thread_of_the_owner(void **state)
 	}
 }
 
-static bool count_attempts(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+static bool count_reminders(struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
-	*(unsigned *)f->lose_arg += m->type == MSG_TRYLOCK && from == OTHER && to == OWNER;
+	bool reminds = m->type == MSG_STAND && m->req == 0;
+	*(unsigned *)f->lose_arg +=
+		(reminds || m->type == MSG_TRYLOCK) && from == OTHER && to == OWNER;
 	return false;
 }
 
-static void short_waits_try_once_a_second_at_most(void **state)
+static void short_waits_remind_or_try_once_a_second(void **state)
 {
 	(void)state;
 	struct load load = {OTHER, 2, 20};
 	struct fixture *f = held_under(load, 3);
-	unsigned attempts = 0;
-	f->lose = count_attempts;
-	f->lose_arg = &attempts;
+	unsigned sent = 0;
+	f->lose = count_reminders;
+	f->lose_arg = &sent;
 	assert_false(keep_asking(f, load, 5000));
-	assert_in_range(attempts, 0, 5);
+	assert_in_range(sent, 4, 5);
 	fixture_free(f);
 }
 
-/* The head of a near node leaves while the TURN for a far one is on its way. */
+/* The head of a near node leaves while the TURN for a far one is on its way. Node 5 is no master,
+ * and sees no lock end. */
 static void next_head_overtakes_no_woken_waiter(void **state)
 {
 	(void)state;
-	struct fixture *f = fixture_new_masters(FOURTH, 3, NULL);
+	for (unsigned near = OTHER; near <= 5; near += 2) {
+		struct fixture *f = fixture_new_masters(5, 3, NULL);
+		fixture_lock_ok(f, HOLDER, key_of_node_1(), "holder", TTL_MS);
+		f->way_ms[OWNER][FOURTH] = 40;
+		uint64_t first =
+			fixture_lock_wait(f, FOURTH, key_of_node_1(), "first", TTL_MS, TTL_MS);
+		fixture_run_ms(f, 200);
+		fixture_lock_wait(f, near, key_of_node_1(), "leaves", TTL_MS, WAIT_MS);
+		fixture_lock_wait(f, near, key_of_node_1(), "next", TTL_MS, TTL_MS);
+		fixture_run_ms(f, WAIT_MS - 10);
+		release(f, HOLDER);
+		fixture_run_ms(f, 200);
+		assert_true(fixture_is_ok(f, first));
+		fixture_free(f);
+	}
+}
+
+static void next_head_ends_its_wait_in_time(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_ok(f, HOLDER, key_of_node_1(), "holder", TTL_MS);
-	f->way_ms[OWNER][FOURTH] = 40;
-	uint64_t first = fixture_lock_wait(f, FOURTH, key_of_node_1(), "first", TTL_MS, TTL_MS);
-	fixture_run_ms(f, 200);
 	fixture_lock_wait(f, OTHER, key_of_node_1(), "leaves", TTL_MS, WAIT_MS);
-	fixture_lock_wait(f, OTHER, key_of_node_1(), "next", TTL_MS, TTL_MS);
-	fixture_run_ms(f, WAIT_MS - 10);
+	uint64_t next = fixture_lock_wait(f, OTHER, key_of_node_1(), "next", TTL_MS, WAIT_MS + 3);
+	fixture_run_ms(f, WAIT_MS - 100);
+	fixture_lose(f, OTHER, 0, 0);
+	fixture_run_ms(f, 110);
+	assert_int_equal(fixture_reply(f, next)->outcome, OUT_HELD);
+	fixture_free(f);
+}
+
+/* As an owner of the first release. */
+static void short_waits_get_past_an_owner_that_verifies_nothing(void **state)
+{
+	(void)state;
+	struct load load = {FOURTH, 1, 500};
+	struct fixture *f = held_under(load, 3);
+	fixture_lose(f, 0, OWNER, MSG_RELEASE);
+	fixture_lose(f, OWNER, 0, MSG_READ);
 	release(f, HOLDER);
-	fixture_run_ms(f, 200);
-	assert_true(fixture_is_ok(f, first));
+	assert_true(keep_asking(f, load, 12500));
 	fixture_free(f);
 }
 
@@ -132,9 +165,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(short_waits_get_past_a_release_that_the_owner_has_missed),
+		cmocka_unit_test(next_head_ends_its_wait_in_time),
+		cmocka_unit_test(short_waits_get_past_an_owner_that_verifies_nothing),
 		cmocka_unit_test(short_waits_remind_an_owner_whose_vote_they_need),
 		cmocka_unit_test(short_waits_get_past_a_hung_thread_of_the_owner),
-		cmocka_unit_test(short_waits_try_once_a_second_at_most),
+		cmocka_unit_test(short_waits_remind_or_try_once_a_second),
 		cmocka_unit_test(next_head_overtakes_no_woken_waiter),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -178,9 +178,12 @@ void ticket_ask(struct engine *e, struct op *op)
 	op->owner = e->cfg.masters[owner];
 	op->owner_lost = e->tickets.lost[op->owner];
 	if (owner == e->masters.self_index) {
+		op_queue(e, op)->asked_ns = 0;
 		look_as_owner(e, op);
 		return;
 	}
+	if (op_queue(e, op)->asked_ns == 0)
+		op_queue(e, op)->asked_ns = e->now.fast_ns;
 	op->try_ns = op->timer_ns;
 	uint64_t first_ns = ASK_AGAIN_MS * NS_PER_MS, rtts_ns = ASK_AGAIN_RTTS * e->rtt_ns;
 	ask_again_after(e, op, first_ns > rtts_ns ? first_ns : rtts_ns);
@@ -216,10 +219,17 @@ static bool may_adopt(const struct engine *e, const struct op *next, const struc
 /* The timers begin anew with each head. Where waits keep ending, none of them may ever be due. */
 static void make_up_for_timers(struct engine *e, struct op *head)
 {
-	bool overdue = e->now.fast_ns - op_queue(e, head)->news_ns >= remind_after_ns(e);
-	if (!overdue || e->now.fast_ns >= lock_wait_until_ns(e, head))
+	struct queue *q = op_queue(e, head);
+	uint64_t now_ns = e->now.fast_ns, quiet_ns = now_ns - q->news_ns;
+	if (quiet_ns < remind_after_ns(e) || now_ns >= lock_wait_until_ns(e, head))
 		return;
-	op_run_later(e, head);
+	/* Only as a last resort: an attempt may overtake a waiter that was woken. */
+	bool unanswered = q->asked_ns != 0 && now_ns - q->asked_ns >= e->attempt_ns / 2;
+	if (unanswered || quiet_ns >= TICKET_LOOK_MS * NS_PER_MS)
+		op_run_later(e, head);
+	if (now_ns - q->reminded_ns < remind_after_ns(e))
+		return;
+	q->reminded_ns = now_ns;
 	remind_owner(e, head);
 }
 
@@ -275,6 +285,7 @@ void ticket_taken(struct engine *e, const struct msg *m)
 	if (op->has_ticket) {
 		look_at_last(e, op);
 		op_queue(e, op)->first_until = m->n;
+		op_queue(e, op)->asked_ns = 0;
 	} else { /* the waiter tries by itself, although an earlier answer may have put that off */
 		uint64_t poll_ns = e->now.fast_ns + POLL_MS * NS_PER_MS;
 		op->try_ns = op->try_ns < poll_ns ? op->try_ns : poll_ns;

@@ -24,7 +24,10 @@ struct queue {
 	uint32_t next_free;
 	uint64_t first_until; /* a waiter with a lower place is before all that the queue owner
 			       * knows of */
-	uint64_t news_ns; /* fast clock: a head has last tried, or a lock has begun or ended here */
+	/* These outlive a head; fast clock. */
+	uint64_t news_ns;     /* a head has last tried, or a lock has begun or ended here */
+	uint64_t reminded_ns; /* a new head has last reminded the queue owner */
+	uint64_t asked_ns;    /* the first STAND since the last ticket; 0: none */
 };
 
 enum { WAITED_KEYS = 256 };
