@@ -53,6 +53,7 @@ unit_tests = [
     ['only_master', files('test_only_master.c'), [fixture, engine_dep]],
     ['recovery_alone', files('test_recovery_alone.c'), [fixture, engine_dep]],
     ['recovery_equal_hashes', files('test_recovery_equal_hashes.c'), [fixture, engine_dep]],
+    ['recovery_full_index', files('test_recovery_full_index.c'), [fixture, engine_dep]],
     ['recovery_half_promised', files('test_recovery_half_promised.c'), [fixture, engine_dep]],
     ['recovery_joined_restart', files('test_recovery_joined_restart.c'), [fixture, engine_dep]],
     ['recovery_late_slots', files('test_recovery_late_slots.c'), [fixture, engine_dep]],

@@ -71,7 +71,7 @@ static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes k
 	}
 	uint32_t ref = e->repairs.free != 0 ? e->repairs.free : e->repairs.touched + 1;
 	if (map_insert(&e->repairs.map, hash, ref) != 0) {
-		block_dispose(e, block, key.len);
+		arena_free(&e->table.arena, block, key.len);
 		return NULL;
 	}
 	if (ref == e->repairs.free)
