@@ -74,6 +74,7 @@ subdir('unit')
 # Every placement of a fault in short scripts. Without sanitizers, whatever the build: a run begins with memory that is put
 # back behind their backs, and there are tens of thousands of runs.
 place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'place/faults.c', 'place/fingerprint.c', 'place/fingerprint_engine.c',
+    'place/moments/queue.c', 'place/moments/recovery.c', 'place/moments/write.c',
     'place/names.c', 'place/points.c', 'place/rest.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c',
     'place/seen.c', 'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
     'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',

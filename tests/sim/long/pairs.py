@@ -39,7 +39,8 @@ def shares(points: dict[str, int]) -> list[tuple[str, str]]:
 def all_parts(record: sittings.Record) -> list[sittings.Part]:
     """Three masters before five."""
     parts = []
-    digests = script_digests(SCRIPTS.read_text(encoding="utf-8"))
+    digests = {name: digest for path in (SCRIPTS, *SCRIPTS.parent.glob("moments/*.c"))
+               for name, digest in script_digests(path.read_text(encoding="utf-8")).items()}
     for masters in ("3", "5"):
         listed = sittings.must(PLACE, "--depth", "0", "--masters", masters)
         for name, part in shares({line.split()[0]: int(line.split()[1]) for line in listed.splitlines()}):

@@ -75,7 +75,7 @@ class Sittings(unittest.TestCase):
         def changed(old: str, new: str) -> set[str]:
             return {name for name, _ in before.items() ^ pairs.script_digests(text.replace(old, new, 1)).items()}
         self.assertEqual(changed("{40, B, RELEASE, 2}", "{41, B, RELEASE, 2}"), {"lock-release"})
-        self.assertEqual(changed("enum { A, B", "enum { B, A"), set(before))
+        self.assertEqual(changed("notation.h", "another.h"), set(before))
 
 
 if __name__ == "__main__":

@@ -219,7 +219,7 @@ static int check_table(const struct arguments *a)
 static void list(void)
 {
 	(void)printf("scenarios:\n");
-	for (const struct scenario *s = scenarios; s->name != NULL; s++)
+	for (const struct scenario *s = scenarios; s != NULL; s = scenario_after(s))
 		(void)printf("  %-20s %s\n", s->name, s->story);
 	(void)printf("\nfaults:\n");
 	for (unsigned k = 0; k < FAULT_KINDS; k++)
@@ -407,8 +407,8 @@ int main(int argc, char **argv)
 	for (uint32_t n = a.first_variant; n <= a.last_variant; n++) {
 		for (const char *at = a.scenarios; at != NULL; at = next_name(at))
 			worst = run_variant(scenario_named(at), n, &a, worst);
-		for (const struct scenario *s = scenarios; a.scenarios == NULL && s->name != NULL;
-			s++)
+		for (const struct scenario *s = scenarios; a.scenarios == NULL && s != NULL;
+			s = scenario_after(s))
 			worst = run_variant(s, n, &a, worst);
 	}
 	return worst;

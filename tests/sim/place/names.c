@@ -36,6 +36,23 @@ static const struct scenario *with_older_nodes(const struct scenario *s, const c
 	return older != 0 ? scenario_mixed(s, older, upgraded) : s;
 }
 
+static const struct scenario *last_of(const struct scenario *list)
+{
+	while (list[1].name != NULL)
+		list++;
+	return list;
+}
+
+const struct scenario *scenario_after(const struct scenario *s)
+{
+	static const struct scenario *const lists[] = {
+		scenarios, queue_moments, recovery_moments, write_moments, NULL};
+	for (unsigned i = 0; lists[i] != NULL; i++)
+		if (s == last_of(lists[i]))
+			return lists[i + 1];
+	return s + 1;
+}
+
 const struct scenario *scenario_named(const char *name)
 {
 	size_t len = strcspn(name, "~@,");
@@ -48,7 +65,7 @@ const struct scenario *scenario_named(const char *name)
 		if (variant == 0 || variant > UINT32_MAX)
 			return NULL;
 	}
-	for (const struct scenario *s = scenarios; s->name != NULL; s++)
+	for (const struct scenario *s = scenarios; s != NULL; s = scenario_after(s))
 		if (strlen(s->name) == len && memcmp(s->name, name, len) == 0)
 			return with_older_nodes(scenario_variant(s, (uint32_t)variant), rest);
 	return NULL;

@@ -116,7 +116,7 @@ void fault_fill_disk(struct node *n);
 bool fault_disk_is_full(const struct node *n);
 void fault_mend_disk(struct world *w, unsigned id);
 
-/* ---- scenarios.c ---- */
+/* ---- scenarios.c, moments/ ---- */
 
 enum deed {
 	END,
@@ -173,6 +173,7 @@ struct act {
 	uint8_t key;
 	uint8_t every;                   /* ms */
 	uint16_t until;                  /* ms from the start */
+	uint16_t wait_ms;                /* of LOCK_WAIT; 0: WAIT_MS */
 	uint8_t joins, leaves, replicas; /* a bit per node */
 };
 
@@ -216,7 +217,8 @@ struct scenario {
 	const struct act *acts;
 };
 
-extern const struct scenario scenarios[]; /* the last one has no name */
+/* The last one of each list has no name. */
+extern const struct scenario scenarios[], queue_moments[], recovery_moments[], write_moments[];
 
 static inline unsigned scenario_masters(const struct scenario *s)
 {
@@ -249,6 +251,8 @@ void variant_struck(const struct world *w, struct placed f);
 
 /* ---- names.c ---- */
 
+/* Goes through all lists, from scenarios[0] on. NULL: @s is the last one. */
+const struct scenario *scenario_after(const struct scenario *s);
 /* Reads a name up to a comma or the end. NULL: there is no such scenario. */
 const struct scenario *scenario_named(const char *name);
 /* @s, in which the @older nodes run the first release. Valid until the next call. */

@@ -80,6 +80,8 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call, c
 	call->has_ttl = true;
 	call->wait = a->what == LOCK_WAIT || a->what == VANISH;
 	call->wait_ms = a->what == VANISH ? VANISH_MS : call->wait ? WAIT_MS : 0;
+	if (a->wait_ms != 0)
+		call->wait_ms = a->wait_ms;
 	if (again || a->what == TAKE || a->what == REPEAT) {
 		call->idempotent = true;
 	} else if (a->what == RELOCK) {
