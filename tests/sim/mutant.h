@@ -373,6 +373,7 @@ enum mutant {
 	MUTANT_COPY_END_UNTOLD,   /* an end that a master takes over from others is not logged */
 	MUTANT_COPY_WRITE_UNTOLD, /* a new value is not logged */
 	MUTANT_COPY_LEASE_ANEW,   /* a lease begins anew where it is copied */
+	MUTANT_COPY_RENUMBERS,    /* a repeated question of a replica has a new number */
 	MUTANT_COPY_CUT_OFF,      /* a master that is cut off keeps its replicas */
 	MUTANT_COPY_KEEPS_TURN,   /* a slot that changes too fast is copied again at once */
 	/* beside the first release, 2.5, 2.8 */

@@ -335,6 +335,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_COPY_END_UNTOLD] = "copy-end-untold",
 	[MUTANT_COPY_WRITE_UNTOLD] = "copy-write-untold",
 	[MUTANT_COPY_LEASE_ANEW] = "copy-lease-anew",
+	[MUTANT_COPY_RENUMBERS] = "copy-renumbers",
 	[MUTANT_COPY_CUT_OFF] = "copy-cut-off",
 	[MUTANT_COPY_KEEPS_TURN] = "copy-keeps-turn",
 	[MUTANT_OLDER_CONFIRM] = "older-confirm",

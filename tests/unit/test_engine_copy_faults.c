@@ -625,10 +625,29 @@ static void test_copy_that_was_too_slow_tries_another_master(void **state)
 	assert_int_equal(copied_despite(&(struct overrun){.slots = 1, .far = 1}), COPY_SLOTS);
 }
 
+/* Each question is repeated before its answer comes. */
+static void far_replica_gets_its_copy(void **state)
+{
+	(void)state;
+	enum { WAY_MS = 400 };
+	struct fixture *f = fixture_new(REPLICA, one_slot);
+	for (unsigned id = 1; id < REPLICA; id++)
+		f->way_ms[id][REPLICA] = f->way_ms[REPLICA][id] = WAY_MS;
+	fixture_lock_ok(f, 1, "k", "v", 60000);
+	fixture_run_ms(f, 5000);
+	assert_copy(f, "k", "v");
+	for (unsigned ms = 0; ms < 2000; ms++) {
+		fixture_run_ms(f, 1);
+		assert_in_range(fixture_stats(f, REPLICA).lag_ns / 1000000, WAY_MS, 5 * WAY_MS);
+	}
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_copy_asks_again_for_what_gets_lost),
+		cmocka_unit_test(far_replica_gets_its_copy),
 		cmocka_unit_test(test_copy_ignores_old_answers),
 		cmocka_unit_test(test_copy_everything_arrives_twice),
 		cmocka_unit_test(test_copy_applies_only_what_fits),

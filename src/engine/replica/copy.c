@@ -120,13 +120,18 @@ static void ask(struct engine *e, uint32_t ref)
 	struct copy *c = copy_at(e, ref);
 	uint16_t slot = slot_of_ref(e, ref);
 	uint64_t patience_ns = e->attempt_ns / 2;
-	c->req = 0;
+	uint8_t node = choose_master(e, slot, c);
+	if (node != c->node)
+		c->req = 0;
 	wheel_remove(&e->copies.wheel, ref);
-	c->node = choose_master(e, slot, c);
+	c->node = node;
 	if (c->node == 0)
 		return; /* until a link comes up */
-	c->req = ++e->copies.seq << REQ_SHIFT | slot;
-	c->asked_ns = age_clock_ns(e);
+	/* A question that is repeated keeps its number: a far master answers the first one. */
+	if (c->req == 0) {
+		c->req = ++e->copies.seq << REQ_SHIFT | slot;
+		c->asked_ns = age_clock_ns(e);
+	}
 	struct msg m = {.slot = slot, .req = c->req};
 	if (c->state == COPY_PAGING) {
 		const struct copy_place *p = place_of(e, c);

@@ -170,6 +170,13 @@ const struct scenario recovery_moments[] = {
 		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .replicas = N(4)},
 			{100, OPERATOR, SEVER, 1, 780, .leaves = N(2) | N(3) | N(5) | N(6)},
 			{400, A, LOCK, 2, 1500}, {400, B, WAITFOR, 4}, {0}}},
+	{"far-replica",
+		"a client watches at a replica whose round trip takes more than half an "
+		"attempt-time",
+		.ms = 1000, .nodes = 4, .far = 4, .delay_ms = 11, .membership = true,
+		.max_lease_ms = 1500, .faults_from_ms = 600, .faults_ms = 612, .exact = true,
+		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .replicas = N(4)}, {600, A, LOCK, 1, 1500},
+			{600, B, WAITFOR, 4}, {0}}},
 	{"demoted-repair",
 		"a master that has long tried to repair a lock becomes a replica, and a client "
 		"watches there",
