@@ -161,10 +161,31 @@ static void short_waits_get_past_an_owner_that_verifies_nothing(void **state)
 	fixture_free(f);
 }
 
+/* The waiter takes its ticket again after each attempt of the poller. */
+static void poller_does_not_put_off_the_reminder(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(4, NULL);
+	fixture_lock_ok(f, HOLDER, key_of_node_1(), "holder", TTL_MS);
+	set_all_ways(f, 1);
+	fixture_lock_wait(f, OTHER, key_of_node_1(), "waiter", TTL_MS, TTL_MS);
+	fixture_run_ms(f, 4550);
+	fixture_lose(f, FOURTH, OWNER, MSG_RELEASE);
+	release(f, FOURTH);
+	fixture_crash(f, FOURTH);
+	for (unsigned ms = 0; ms < SERVED_MS; ms += 200) {
+		fixture_run_ms(f, 200);
+		fixture_lock_idempotent(f, OTHER, key_of_node_1(), "poller", TTL_MS, 0);
+	}
+	assert_true(fixture_stats(f, OTHER).granted > 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(short_waits_get_past_a_release_that_the_owner_has_missed),
+		cmocka_unit_test(poller_does_not_put_off_the_reminder),
 		cmocka_unit_test(next_head_ends_its_wait_in_time),
 		cmocka_unit_test(short_waits_get_past_an_owner_that_verifies_nothing),
 		cmocka_unit_test(short_waits_remind_an_owner_whose_vote_they_need),

@@ -216,7 +216,8 @@ static bool may_adopt(const struct engine *e, const struct op *next, const struc
 	       (left->quorum_seen == 0 || bytes_eq(op_value(e, next), op_value(e, left)));
 }
 
-/* The timers begin anew with each head. Where waits keep ending, none of them may ever be due. */
+/* The timers begin anew with each ticket. Where waits keep ending, or other clients keep trying,
+ * none of them may ever be due. */
 static void make_up_for_timers(struct engine *e, struct op *head)
 {
 	struct queue *q = op_queue(e, head);
@@ -311,8 +312,10 @@ void ticket_used(struct engine *e, const struct op *op)
 		return;
 	/* As for the tickets of other nodes: repetitions must not put off a look. */
 	bool look_is_due = head->owner == e->cfg.self && head->looking;
-	if (!look_is_due)
+	if (!look_is_due) {
 		lock_park(e, head, op->ttl_ms * NS_PER_MS);
+		make_up_for_timers(e, head);
+	}
 }
 
 /* The waiter has moved on from @master, which does not know all earlier tickets. But a queue owner
