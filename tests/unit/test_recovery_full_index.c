@@ -1,9 +1,9 @@
-/* Keys that a client has chosen fill one part of the index of repairs. Danger: each repair that
- * cannot begin leaves a block for the end of the step, and one report aborts the master. */
+/* The index of repairs has no room. Danger: a master aborts, or leaves locks unrepaired. */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -17,8 +17,9 @@ static uint32_t keys[KEYS]; /* short, so that one page has many */
 
 static void choose_keys(const struct engine *e)
 {
+	unsigned shift = 64U - e->repairs.map.depth_max;
 	for (uint32_t key = 0, n = 0; n < KEYS; key++)
-		if (hash_bytes(bytes_of(&key, sizeof key)) >> (64 - e->repairs.map.depth_max) == 0)
+		if (hash_mix(hash_bytes(bytes_of(&key, sizeof key)), 0) >> shift == 0)
 			keys[n++] = key;
 }
 
@@ -76,6 +77,8 @@ static void room_for_repairs(struct engine_config *cfg)
 	cfg->max_ops = 8192;
 }
 
+/* Keys that a client has chosen fill one part of the index. A repair that cannot begin must leave
+ * no block for the end of the step. */
 static void report_beside_a_full_index_fits_into_a_step(void **state)
 {
 	(void)state;
@@ -101,10 +104,37 @@ static void report_beside_a_full_index_fits_into_a_step(void **state)
 	fixture_free(f);
 }
 
+static void room_for_locks(struct engine_config *cfg)
+{
+	cfg->max_leases = 1 << 16;
+	cfg->max_ops = 8192;
+}
+
+/* A comparison goes by the order of the hashes. Its first slots must not use up the index. */
+static void comparison_repairs_many_more_locks_than_the_index_holds(void **state)
+{
+	(void)state;
+	enum { MISSED = 32000 };
+	struct fixture *f = fixture_new(3, room_for_locks);
+	fixture_cut(f, 1, 3, true);
+	for (unsigned i = 0; i < MISSED; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "k%u", i);
+		f->n_results = 0;
+		fixture_lock_ok(f, 1, key, "v", 60000);
+	}
+	fixture_cut(f, 1, 3, false);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 50000);
+	assert_int_equal(fixture_stats(f, 3).leases, MISSED);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(report_beside_a_full_index_fits_into_a_step),
+		cmocka_unit_test(comparison_repairs_many_more_locks_than_the_index_holds),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,9 +29,15 @@ static uint32_t ref_of(const struct engine *e, const struct repair *h)
 	return (uint32_t)(h - repair_at(e, 1)) + 1;
 }
 
+/* A comparison finds keys in the order of their hash. Its first slots would use up all segments. */
+static uint64_t index_hash(uint64_t hash)
+{
+	return hash_mix(hash, 0);
+}
+
 uint64_t repair_hash(const void *owner, uint32_t value)
 {
-	return repair_at(owner, value)->hash;
+	return index_hash(repair_at(owner, value)->hash);
 }
 
 void repairs_init(struct engine *e)
@@ -70,7 +76,7 @@ static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes k
 		return NULL;
 	}
 	uint32_t ref = e->repairs.free != 0 ? e->repairs.free : e->repairs.touched + 1;
-	if (map_insert(&e->repairs.map, hash, ref) != 0) {
+	if (map_insert(&e->repairs.map, index_hash(hash), ref) != 0) {
 		arena_free(&e->table.arena, block, key.len);
 		return NULL;
 	}
@@ -92,15 +98,15 @@ static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes k
 
 static struct repair *repair_of(const struct engine *e, uint64_t hash, struct bytes key)
 {
-	const struct map_slot *s = map_find(&e->repairs.map, hash);
+	const struct map_slot *s = map_find(&e->repairs.map, index_hash(hash));
 	while (s != NULL && !bytes_eq(repair_key(e, repair_at(e, s->value)), key))
-		s = map_next(&e->repairs.map, hash, s);
+		s = map_next(&e->repairs.map, index_hash(hash), s);
 	return s == NULL ? NULL : repair_at(e, s->value);
 }
 
 static void repair_free(struct engine *e, struct repair *h)
 {
-	map_remove(&e->repairs.map, h->hash, ref_of(e, h));
+	map_remove(&e->repairs.map, index_hash(h->hash), ref_of(e, h));
 	wheel_remove(&e->repairs.wheel, ref_of(e, h));
 	block_dispose(e, h->block, h->key_bytes);
 	h->state = REPAIR_FREE;
