@@ -245,8 +245,12 @@ class Log(Case):
                 for i in range(50):
                     eventually(lambda n=number, i=i, c=replica: c.cmd("READ", f"k{n}.{i}") == b"v",
                                f"k{number}.{i} is there")
+            # After a kill a master refuses the first locks, while it raises its ceiling.
+            for node in cluster.founders:
+                with node.client() as master:
+                    eventually(lambda c=master, n=keys: len(keys_of(c) or ()) == n, "all locks are repaired", 30)
         with self.connect(3, cluster) as master, self.connect(4, cluster) as replica:
-            self.assertGreater(self.copied(cluster, replica), keys * 9 // 10)
+            self.assertEqual(self.copied(cluster, replica), keys)
         cluster.close()
 
     def test_a_replica_that_starts_again(self):
