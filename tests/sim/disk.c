@@ -172,9 +172,12 @@ static bool copy_is_harmless(const struct world *w, unsigned id)
 	uint64_t first = copy->reg.committed.epoch;
 	if (!w->churn || same_register(&copy->reg, &now->reg))
 		return true;
-	for (uint64_t epoch = first; epoch < now->reg.committed.epoch; epoch++)
-		if (may_decide_again(w, id, epoch, epoch != first))
+	for (uint64_t epoch = first; epoch < now->reg.committed.epoch; epoch++) {
+		/* A change that the copy has accepted is no news to its node. */
+		bool only_hears = epoch != first && epoch != copy->reg.accepted.epoch;
+		if (may_decide_again(w, id, epoch, only_hears))
 			return false;
+	}
 	return now->reg.promised.n == 0;
 }
 
