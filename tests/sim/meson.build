@@ -3,8 +3,8 @@
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--exclude', '*'], fallback: 'unknown',
     input: 'commit.h.in', output: 'commit.h')
 sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
-    'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'shard_node.c',
-    'sim.c', 'spaced.c', 'trace.c', 'upgrades.c', 'world.c')
+    'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'old_file.c', 'probe.c', 'releases/present.c', 'saved.c',
+    'shard_node.c', 'sim.c', 'spaced.c', 'trace.c', 'upgrades.c', 'world.c')
 node_files = ['membership/members.c', 'membership/members_change.c', 'membership/members_plan.c', 'node/restart.c']
 node_sources = []
 foreach name : node_files

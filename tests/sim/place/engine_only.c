@@ -1,5 +1,12 @@
-/* The clusters of this program are made of bare engines: no shard can be asked for anything. */
+/* The clusters of this program are made of bare engines: no shard can be asked for anything.
+ * And only its scripts take away a state file. */
 #include "../shard_node.h"
+
+void old_file_draw(struct world *w, unsigned id)
+{
+	CHECK(!w->swarm.lossy_files);
+	(void)id;
+}
 
 void shard_start(struct world *w, unsigned id)
 {
