@@ -374,6 +374,7 @@ enum mutant {
 	MUTANT_COPY_WRITE_UNTOLD, /* a new value is not logged */
 	MUTANT_COPY_LEASE_ANEW,   /* a lease begins anew where it is copied */
 	MUTANT_COPY_RENUMBERS,    /* a repeated question of a replica has a new number */
+	MUTANT_COPY_BATCH_SPENT,  /* a batch that was not taken waits for the next interval */
 	MUTANT_COPY_CUT_OFF,      /* a master that is cut off keeps its replicas */
 	MUTANT_COPY_KEEPS_TURN,   /* a slot that changes too fast is copied again at once */
 	/* beside the first release, 2.5, 2.8 */

@@ -336,6 +336,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_COPY_WRITE_UNTOLD] = "copy-write-untold",
 	[MUTANT_COPY_LEASE_ANEW] = "copy-lease-anew",
 	[MUTANT_COPY_RENUMBERS] = "copy-renumbers",
+	[MUTANT_COPY_BATCH_SPENT] = "copy-batch-spent",
 	[MUTANT_COPY_CUT_OFF] = "copy-cut-off",
 	[MUTANT_COPY_KEEPS_TURN] = "copy-keeps-turn",
 	[MUTANT_OLDER_CONFIRM] = "older-confirm",

@@ -643,6 +643,36 @@ static void far_replica_gets_its_copy(void **state)
 	fixture_free(f);
 }
 
+static unsigned interval_ms;
+
+static void with_interval(struct engine_config *cfg)
+{
+	one_slot(cfg);
+	cfg->replica_interval_ms = interval_ms;
+}
+
+static void far_replica_hears_of_locks(unsigned way_ms)
+{
+	struct fixture *f = following(with_interval);
+	for (unsigned id = 1; id < REPLICA; id++)
+		f->way_ms[id][REPLICA] = f->way_ms[REPLICA][id] = way_ms;
+	for (char key[] = "a"; key[0] <= 'c'; key[0]++) {
+		fixture_lock_ok(f, 2, key, "v", 60000);
+		fixture_run_ms(f, interval_ms + 5 * way_ms + 200);
+		assert_copy(f, key, "v");
+	}
+	fixture_free(f);
+}
+
+/* Danger: each batch is due for a repeated question, whose answer the replica drops. */
+static void far_replica_hears_of_locks_at_every_interval(void **state)
+{
+	(void)state;
+	for (interval_ms = 50; interval_ms <= 1000; interval_ms += 190)
+		for (unsigned way_ms = 220; way_ms <= 470; way_ms += 50)
+			far_replica_hears_of_locks(way_ms);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -667,6 +697,7 @@ int main(void)
 		cmocka_unit_test(test_copy_master_departs),
 		cmocka_unit_test(test_copy_of_busy_slots_lets_others_have_their_turn),
 		cmocka_unit_test(test_copy_that_was_too_slow_tries_another_master),
+		cmocka_unit_test(far_replica_hears_of_locks_at_every_interval),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -152,6 +152,7 @@ void log_follow(struct engine *e, uint8_t from, const struct msg *m)
 	f->has_choice = (m->flags & MSG_HAS_CHOICE) != 0;
 	f->asked_ns = e->now.slow_ns;
 	bool ours = m->op_id == 0 || m->op_id == e->cfg.cid;
+	f->at_once |= m->cursor < f->cursor; /* it has not taken the last batch */
 	f->cursor = ours ? m->cursor : 0;
 	bool gap = f->cursor < log->first || f->cursor > log->next;
 	if (gap || f->at_once) {
