@@ -180,6 +180,7 @@ enum mutant {
 	MUTANT_WAITER_STAYS,        /* a watcher whose time is over */
 	MUTANT_TURN_ANY,            /* 2.9: whoever stands at the home is called, in no order */
 	MUTANT_STAND_ONCE,          /* a lost STAND is not repeated */
+	MUTANT_POLLER_MUTES,        /* a poller keeps a waiter from reminding the queue owner */
 	MUTANT_POLLER_PUTS_OFF, /* each attempt of another client puts off the look of the owner's
 				   waiter */
 	MUTANT_TICK_IN_ORDER,   /* retries come before recovery in each step */
@@ -273,6 +274,8 @@ enum mutant {
 	MUTANT_HEAL_ANSWERS,      /* the key is voted on meanwhile */
 	MUTANT_HEAL_ONE,          /* one witness */
 	MUTANT_HEAL_RELEASED,     /* what was released meanwhile comes back */
+	MUTANT_INDEX_IN_ORDER,    /* the index of repairs goes by the hash of the key */
+	MUTANT_INDEX_LEAVES_KEY,  /* a repair that cannot begin frees its key after the step */
 	MUTANT_HEAL_UNCOVERED,    /* above the ceiling */
 	MUTANT_HEAL_NEVER,        /* what a master has missed is never repaired */
 	MUTANT_HEAL_TRUSTS,       /* a lock that one more master has is not verified */
