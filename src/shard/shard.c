@@ -23,6 +23,28 @@ static unsigned control_thread(const struct shard *s)
 	return s->cfg.threads;
 }
 
+static void note_ceiling(struct shard *s, uint64_t n)
+{
+	s->ceiling_n = n > s->ceiling_n ? n : s->ceiling_n;
+}
+
+static void ask_for_ceiling(struct shard *s, uint64_t n)
+{
+	note_ceiling(s, n);
+	put_u64(mailbox_put(s->mail, control_thread(s), MAIL_RAISE_CEILING, sizeof n), n);
+}
+
+/* Ballots jump when a node starts after a kill. The engine would ask only at its next vote, and
+ * refuse locks until the disk has answered. */
+static void keep_ceiling_ahead(struct shard *s)
+{
+	uint64_t n = engine_hlc(s->engine);
+	if (n + CEILING_STEP_N / 2 <= s->ceiling_n || s->ceiling_n == BALLOT_MAX)
+		return;
+	if (s->status.status == NODE_ACTIVE || s->status.status == NODE_RESYNC)
+		ask_for_ceiling(s, ceiling_above(n));
+}
+
 static void carry_out_one(struct shard *s, const struct effect *fx)
 {
 	switch (fx->type) {
@@ -33,9 +55,7 @@ static void carry_out_one(struct shard *s, const struct effect *fx)
 		client_result(s, &fx->reply);
 		break;
 	case FX_CEILING:
-		put_u64(mailbox_put(
-				s->mail, control_thread(s), MAIL_RAISE_CEILING, sizeof(uint64_t)),
-			fx->ceiling_n);
+		ask_for_ceiling(s, fx->ceiling_n);
 		break;
 	}
 }
@@ -170,6 +190,7 @@ static void control_told(struct shard *s, uint16_t type, const void *body, size_
 		break;
 	case MAIL_CEILING:
 		CHECK(bytes == sizeof(uint64_t));
+		note_ceiling(s, get_u64(body));
 		shard_step(s, &(struct event){.type = EV_CEILING, .ceiling_n = get_u64(body)});
 		break;
 	case MAIL_ACL: {
@@ -373,6 +394,7 @@ static void on_work(void *self)
 		shard_step(s, &(struct event){.type = EV_TICK});
 	clients_work(s);
 	limits_work(s);
+	keep_ceiling_ahead(s); /* before the progress that makes the master active */
 	if (progress_wanted(s))
 		report_progress(s);
 	if (s->draining)
@@ -507,6 +529,7 @@ struct shard *shard_new(const struct shard_config *cfg, struct env *env, struct 
 	s->carry_out = carry_out;
 	s->hits = cfg->hits != NULL ? cfg->hits : &s->own_hits;
 	s->started_mclk = now->mclk;
+	s->ceiling_n = cfg->engine.ceiling_n;
 	/* As the engine begins; the control thread tells what follows. */
 	s->status.status = NODE_QUARANTINE;
 	s->state_at = now->mclk;

@@ -245,7 +245,7 @@ class Log(Case):
                 for i in range(50):
                     eventually(lambda n=number, i=i, c=replica: c.cmd("READ", f"k{n}.{i}") == b"v",
                                f"k{number}.{i} is there")
-            # After a kill a master refuses the first locks, while it raises its ceiling.
+            # A lock may begin on a bare majority (protocol.md 4).
             for node in cluster.founders:
                 with node.client() as master:
                     eventually(lambda c=master, n=keys: len(keys_of(c) or ()) == n, "all locks are repaired", 30)

@@ -159,9 +159,9 @@ class Damaged(Case):
 
         node = self.cluster[3]
         node.kill()
+        before = copies(node)
         node.start()
         self.cluster.wait_active()
-        before = copies(node)
         with node.client() as client:
             client.cmd("LOCK", "other", "v", 1000, "WAIT", 2000)
         eventually(lambda: copies(node) != before, "its ballots begin at the ceiling, so it raises that")
@@ -169,6 +169,31 @@ class Damaged(Case):
         self.assertEqual(self.cluster.set_nodes((1, 2, 3), (self.cluster.add_node().id,)), b"OK")
         eventually(lambda: "configuration 2 is in force" in node.log(), "the change")
         eventually(lambda: len(set(copies(node))) == 1, "the members in both copies", 5)
+        self.cluster.close()
+
+
+def ceiling(node: harness.Node) -> int:
+    """The lower one of both copies."""
+    data = read(state_path(node))
+    return min(int.from_bytes(data[at + AFTER_SEQUENCE:][:8], "little") for at in (0, SECOND_SLOT))
+
+
+class Ahead(Case):
+    def test_first_locks_after_a_kill_need_no_disk(self) -> None:
+        """Danger: an active master refuses locks while it raises its ceiling, and the next kill takes them."""
+        node = self.cluster[3]
+        node.kill()
+        ahead = ceiling(node) + 30_000_000  # its ballots begin at its ceiling, and all others follow
+        node.start()
+        self.cluster.wait_active()
+        self.assertGreater(ceiling(node), ahead)
+        eventually(lambda: all(ceiling(other) > ahead for other in self.cluster.nodes), "the other ceilings", 10)
+        for other in self.cluster.nodes:
+            other.break_disk()
+        with node.client() as client:
+            self.assertNotIsInstance(client.cmd("LOCK", "first", "v", 2000, "WAIT", 2000), RespError)
+        for other in self.cluster.nodes:
+            other.mend_disk()
         self.cluster.close()
 
 

@@ -640,6 +640,8 @@ static void test_shard_passes_control_mail_to_the_engine(void **state)
 	assert_int_equal(e->seen[2].ceiling_n, 55);
 	assert_true(raw_receive(&r, &h));
 	assert_int_equal(h.status, NODE_ACTIVE);
+	assert_true(control_reads(&n, MAIL_RAISE_CEILING, &asked, sizeof asked));
+	assert_int_equal(asked, ceiling_above(e->hlc)); /* 55 is not far enough ahead */
 
 	e->queue[e->queue_n++] = (struct effect){.type = FX_CEILING, .ceiling_n = 66};
 	e->queue[e->queue_n++] = (struct effect){.type = FX_REPLY};
@@ -759,6 +761,29 @@ static void test_shard_closes_frames_begun_after_work(void **state)
 	node_fini(&n);
 }
 
+/* Danger: each start of a node that never votes moves all tokens a minute further ahead. */
+static void only_masters_reserve_ballots_ahead_and_once(void **state)
+{
+	(void)state;
+	const uint8_t all[] = {
+		NODE_QUARANTINE, NODE_REPLICA, NODE_NONMEMBER, NODE_RESYNC, NODE_ACTIVE};
+	for (size_t i = 0; i < sizeof all; i++) {
+		struct node n;
+		uint64_t asked = 0;
+		node_init(&n, 1, 1);
+		engine_of(&n, 0)->hlc = 5 * CEILING_STEP_N;
+		const struct mail_status told = {.status = all[i]};
+		control_mail(&n, 0, MAIL_STATUS, &told, sizeof told);
+		node_loops(&n, 3);
+		if (all[i] == NODE_RESYNC || all[i] == NODE_ACTIVE) {
+			assert_true(control_reads(&n, MAIL_RAISE_CEILING, &asked, sizeof asked));
+			assert_int_equal(asked, 6 * CEILING_STEP_N);
+		}
+		assert_false(control_reads(&n, MAIL_RAISE_CEILING, &asked, sizeof asked));
+		node_fini(&n);
+	}
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
@@ -789,6 +814,7 @@ int main(void)
 		T(test_shard_waits_a_moment_for_the_last_rounds),
 		T(test_shard_bounds_ticks_and_wakes_sleepers),
 		T(test_shard_closes_frames_begun_after_work),
+		cmocka_unit_test(only_masters_reserve_ballots_ahead_and_once),
 	};
 	log_set_level(LOG_ERROR);
 	return cmocka_run_group_tests_name("peers", tests, NULL, NULL);

@@ -57,6 +57,7 @@ struct shard {
 	bool stepping; /* inside shard_step() */
 	bool worked;   /* work() of this loop is done: what is sent now must be closed at once */
 	uint64_t started_mclk;
+	uint64_t ceiling_n;        /* the highest ballot ceiling that is durable or was asked for */
 	uint64_t watched_mclk;     /* the last loop that has made steps for watchers alone, ... */
 	size_t watched_bytes;      /* ... and what they were told in these */
 	uint64_t drain_until_mclk; /* the last rounds are not waited for any longer; 0: not yet set
