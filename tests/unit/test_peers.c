@@ -814,7 +814,7 @@ int main(void)
 		T(test_shard_waits_a_moment_for_the_last_rounds),
 		T(test_shard_bounds_ticks_and_wakes_sleepers),
 		T(test_shard_closes_frames_begun_after_work),
-		cmocka_unit_test(only_masters_reserve_ballots_ahead_and_once),
+		T(only_masters_reserve_ballots_ahead_and_once),
 	};
 	log_set_level(LOG_ERROR);
 	return cmocka_run_group_tests_name("peers", tests, NULL, NULL);
