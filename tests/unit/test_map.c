@@ -1,6 +1,7 @@
 #include "engine/memory/map.h"
 
 #include "base/check.h"
+#include "base/limits.h"
 #include "base/prng.h"
 
 #include <errno.h>
@@ -506,6 +507,27 @@ static void test_map_tags_match_alike_on_all_processors(void **state)
 	}
 }
 
+/* Recovery and saved leases come in that order. Danger: the empty segments between a shard's slots
+ * leave none for the last slots, and a master has no room for what it held. */
+static void slots_of_a_shard_fit_in_the_order_of_their_hashes(void **state)
+{
+	(void)state;
+	enum { EACH = MAP_SEGMENT_SLOTS + 1 };
+	for (unsigned slots = 1000; slots <= SLOTS_MAX; slots += (SLOTS_MAX - 1000) / 2) {
+		for (unsigned threads = 16; threads <= THREADS_MAX; threads += 16) {
+			struct map m;
+			uint64_t mine = (slots + threads - 1) / threads, width = UINT64_MAX / slots;
+			void *mem = map_new_of(&m, mine * EACH, threads);
+			for (uint64_t i = 0; i < mine * EACH; i++) {
+				uint64_t hash = i / EACH * threads * width +
+						(i % EACH + 1) * (width / (EACH + 1));
+				assert_int_equal(insert(&m, hash, i), 0);
+			}
+			free(mem);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -524,6 +546,7 @@ int main(void)
 		cmocka_unit_test(test_map_remove_spares_another_entry_of_its_tag),
 		cmocka_unit_test(test_map_search_ends_when_all_groups_were_passed),
 		cmocka_unit_test(test_map_tags_match_alike_on_all_processors),
+		cmocka_unit_test(slots_of_a_shard_fit_in_the_order_of_their_hashes),
 	};
 	return cmocka_run_group_tests_name("map", tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 #include "engine/memory/map.h"
 
 #include "base/check.h"
+#include "base/limits.h"
 
 #include <errno.h>
 #include <string.h>
@@ -18,7 +19,9 @@ enum {
 	DEPTH_LIMIT = 32, /* the bits above the home group's */
 };
 _Static_assert(MAP_SEGMENT_SLOTS <= UINT8_MAX, "a byte counts the entries of a segment");
-_Static_assert((MAP_ENTRIES_MAX / WORST_FILL + SPARE_SEGMENTS) * MAP_SEGMENT_GROUPS <= UINT32_MAX,
+_Static_assert((MAP_ENTRIES_MAX / WORST_FILL + SPARE_SEGMENTS + UINT64_C(2) * SLOTS_MAX) *
+			       MAP_SEGMENT_GROUPS <=
+		       UINT32_MAX,
 	"32 bits number the groups");
 
 struct layout {
@@ -42,6 +45,13 @@ static unsigned log2_up(uint32_t n)
 	return n <= 1 ? 0 : 32 - (unsigned)__builtin_clz(n - 1);
 }
 
+/* The slots of a shard lie apart. The splits down to one of them leave empty segments beside it. */
+static uint32_t empty_segments(uint64_t max_entries, unsigned parts)
+{
+	uint64_t slots = SLOTS_MAX / parts + 1, crowded = max_entries / SPLIT_ABOVE;
+	return (uint32_t)(slots < crowded ? slots : crowded) * 2 * log2_up(parts);
+}
+
 static struct layout layout_of(uint64_t max_entries, unsigned parts)
 {
 	CHECK(max_entries <= MAP_ENTRIES_MAX);
@@ -49,6 +59,7 @@ static struct layout layout_of(uint64_t max_entries, unsigned parts)
 	struct layout l = {.max_segments = (uint32_t)(max_entries / WORST_FILL) + SPARE_SEGMENTS};
 	unsigned depth = log2_up(l.max_segments) + SPARE_DEPTH + log2_up(parts);
 	l.depth_max = (uint8_t)(depth < DEPTH_LIMIT ? depth : DEPTH_LIMIT);
+	l.max_segments += empty_segments(max_entries, parts);
 	l.count_at = round_up(sizeof(uint32_t) << l.depth_max, LINE_BYTES);
 	l.depth_at = round_up(l.count_at + l.max_segments, LINE_BYTES);
 	l.groups_at = round_up(l.depth_at + l.max_segments, LINE_BYTES);

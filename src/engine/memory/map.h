@@ -41,7 +41,8 @@ struct map {
 };
 
 /* Bytes of address space for @max_entries at the worst fill; touched as needed. @parts: the hashes
- * lie in one of so many parts of their range (a shard's do), which takes a deeper directory. */
+ * lie in one of so many parts of their range (a shard's do), which takes a deeper directory and
+ * more segments. */
 size_t map_memory_bytes(uint64_t max_entries, unsigned parts);
 /* @mem: zeroed, 64-byte aligned, map_memory_bytes(max_entries, parts) long. */
 void map_init(struct map *m, void *mem, uint64_t max_entries, unsigned parts, map_hash_fn *hash_of,
