@@ -67,7 +67,7 @@ static bool config_in_range(const struct engine_config *cfg)
 		cfg->threads > THREADS_MAX || cfg->shard >= cfg->threads)
 		return false;
 	if (cfg->max_lease_ms < 1 || cfg->max_lease_ms > LEASE_MAX_MS || cfg->attempt_ms < 1 ||
-		cfg->attempt_ms > 60000 || cfg->drift_ppm >= 100000 || cfg->op_timeout_ms < 1)
+		cfg->attempt_ms > 60000 || cfg->drift_ppm > DRIFT_MAX_PPM || cfg->op_timeout_ms < 1)
 		return false;
 	return cfg->max_leases >= 1 && cfg->max_leases <= 1u << 30 && cfg->max_ops >= 16 &&
 	       cfg->max_ops <= 1u << 22 && cfg->max_waiters_per_key >= 1;

@@ -85,6 +85,10 @@ class Limits(TestCase):
                 self.assertIsInstance(client.cmd("LOCK", "more", "v", 30000), RespError)
                 self.assertEqual(cluster[1].log().count("--max-leases"), 1, "one line a minute")
 
+    def test_largest_drift_that_the_option_takes(self) -> None:
+        with Cluster(1, drift_ppm=100000) as cluster, cluster[1].client() as client:
+            self.assertLess(as_map(client.cmd("LOCK", "k", "v", 10000))[b"valid-ms"], 9000)
+
     def test_max_memory(self):
         for threads in (1, 3):
             with Cluster(1, max_memory="8M", threads=threads) as cluster, \
