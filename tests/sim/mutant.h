@@ -169,6 +169,7 @@ enum mutant {
 	MUTANT_ROUND_KEEPS_VOTES,  /* ... or a rival waits with its votes */
 	MUTANT_ROUND_COUNTS_RACES, /* ... or each lost race doubles the wait */
 	MUTANT_ROUND_STAYS_LONG,   /* ... or a waiter keeps its doubled wait for its next turn */
+	MUTANT_ROUND_EATS_WRITE,   /* the wait for the last promises leaves the ACCEPT no time */
 	MUTANT_ROUND_OVERRUNS,     /* a wait beside a learned copy lasts until the deadline */
 	MUTANT_STRANGER_WRITES,    /* an idempotent lock finishes the writes of other values */
 	MUTANT_READ_ANY_ABSENT,    /* two absents that differ are an absent */

@@ -146,6 +146,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ROUND_NEAR] = "round-near",
 	[MUTANT_ROUND_COUNTS_RACES] = "round-counts-races",
 	[MUTANT_ROUND_STAYS_LONG] = "round-stays-long",
+	[MUTANT_ROUND_EATS_WRITE] = "round-eats-write",
 	[MUTANT_ROUND_OVERRUNS] = "round-overruns",
 	[MUTANT_ROUND_KEEPS_VOTES] = "round-keeps-votes",
 	[MUTANT_EXTEND_SITS] = "extend-sits",

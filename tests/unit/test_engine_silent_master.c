@@ -287,6 +287,45 @@ static void split_attempt_does_not_wait_for_a_lost_link(void **state)
 	fixture_free(f);
 }
 
+static unsigned attempt_ms;
+
+static void with_attempt_time(struct engine_config *cfg)
+{
+	cfg->attempt_ms = attempt_ms;
+	cfg->op_timeout_ms = 2 * attempt_ms;
+}
+
+static void write_without_master_3(unsigned way_ms, bool shortens)
+{
+	struct fixture *f = fixture_new_masters(NODES, MASTERS, with_attempt_time);
+	fixture_move_apart(f, way_ms);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "v", TTL_MS)), OUT_OK);
+	fixture_run_ms(f, attempt_ms);
+	set_power(f, 3, false);
+	const struct op_request write = {.kind = shortens ? OP_EXTEND : OP_UPDATE,
+		.key = bytes_str("k"),
+		.value = bytes_str("v"),
+		.new_value = bytes_str("v"),
+		.ttl_ms = TTL_MS / 2,
+		.has_ttl = true,
+		.exact = shortens};
+	assert_int_equal(fixture_await(f, fixture_op(f, 2, write)), OUT_OK);
+	fixture_free(f);
+}
+
+/* PREPARE and ACCEPT share one attempt-time. Danger: a holder that renews by writing loses its
+ * lock. */
+static void wait_for_the_last_promise_leaves_time_for_the_write(void **state)
+{
+	(void)state;
+	for (attempt_ms = 20; attempt_ms <= 160; attempt_ms *= 2) {
+		for (unsigned way_ms = 1; way_ms <= attempt_ms / 5; way_ms += attempt_ms / 20) {
+			write_without_master_3(way_ms, false);
+			write_without_master_3(way_ms, true);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -302,6 +341,7 @@ int main(void)
 		cmocka_unit_test(slow_masters_are_waited_for),
 		cmocka_unit_test(rivals_do_not_wait_for_a_silent_master),
 		cmocka_unit_test(split_attempt_does_not_wait_for_a_lost_link),
+		cmocka_unit_test(wait_for_the_last_promise_leaves_time_for_the_write),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

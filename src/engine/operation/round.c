@@ -46,6 +46,9 @@ void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t win
 	uint64_t wait_ns = at_most(2 * e->rtt_ns, at_least(2 * took_ns, moment_ns));
 	if (patience != 0)
 		wait_ns = at_least(wait_ns, at_least(e->rtt_ns, moment_ns) << (patience - 1));
+	/* An ACCEPT needs the second half of the window, unless it is too late for that. */
+	if (op->state == OPS_PREPARE && took_ns <= window_ns / 2)
+		wait_ns = at_most(wait_ns, window_ns / 2 - took_ns);
 
 	bool has_promises = op->state == OPS_LOCK_TRY || op->state == OPS_PREPARE;
 	uint64_t last_ns = e->now.fast_ns + moment_ns;
