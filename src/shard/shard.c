@@ -35,14 +35,16 @@ static void ask_for_ceiling(struct shard *s, uint64_t n)
 }
 
 /* Ballots jump when a node starts after a kill. The engine would ask only at its next vote, and
- * refuse locks until the disk has answered. */
+ * refuse locks until the disk has answered. A short step bridges that: the next kill makes ballots
+ * jump by it. */
 static void keep_ceiling_ahead(struct shard *s)
 {
+	const uint64_t step_n = 2000000;
 	uint64_t n = engine_hlc(s->engine);
-	if (n + CEILING_STEP_N / 2 <= s->ceiling_n || s->ceiling_n == BALLOT_MAX)
+	if (n + step_n / 2 <= s->ceiling_n || s->ceiling_n == BALLOT_MAX)
 		return;
 	if (s->status.status == NODE_ACTIVE || s->status.status == NODE_RESYNC)
-		ask_for_ceiling(s, ceiling_above(n));
+		ask_for_ceiling(s, n + step_n < BALLOT_MAX ? n + step_n : BALLOT_MAX);
 }
 
 static void carry_out_one(struct shard *s, const struct effect *fx)

@@ -183,7 +183,7 @@ class Ahead(Case):
         """Danger: an active master refuses locks while it raises its ceiling, and the next kill takes them."""
         node = self.cluster[3]
         node.kill()
-        ahead = ceiling(node) + 30_000_000  # its ballots begin at its ceiling, and all others follow
+        ahead = ceiling(node) + 1_000_000  # its ballots begin at its ceiling, and all others follow
         node.start()
         self.cluster.wait_active()
         self.assertGreater(ceiling(node), ahead)
@@ -194,6 +194,17 @@ class Ahead(Case):
             self.assertNotIsInstance(client.cmd("LOCK", "first", "v", 2000, "WAIT", 2000), RespError)
         for other in self.cluster.nodes:
             other.mend_disk()
+        self.cluster.close()
+
+    def test_kills_without_new_locks_add_no_minutes(self) -> None:
+        """Danger: tokens run far ahead of the clock, and for that long no stop saves the leases."""
+        node = self.cluster[3]
+        began, first = time.time(), ceiling(node)
+        for _ in range(3):
+            node.kill()
+            node.start()
+            self.cluster.wait_active()
+        self.assertLess((ceiling(node) - first) / 1e6 - (time.time() - began), 40)
         self.cluster.close()
 
 

@@ -616,6 +616,8 @@ static void test_peers_drop_a_link_that_takes_nothing(void **state)
 
 /* ---- shard.c ---- */
 
+enum { AHEAD_N = 2000000 }; /* what a master reserves when it hears of a ballot */
+
 static void test_shard_passes_control_mail_to_the_engine(void **state)
 {
 	struct node n;
@@ -641,7 +643,7 @@ static void test_shard_passes_control_mail_to_the_engine(void **state)
 	assert_true(raw_receive(&r, &h));
 	assert_int_equal(h.status, NODE_ACTIVE);
 	assert_true(control_reads(&n, MAIL_RAISE_CEILING, &asked, sizeof asked));
-	assert_int_equal(asked, ceiling_above(e->hlc)); /* 55 is not far enough ahead */
+	assert_int_equal(asked, e->hlc + AHEAD_N); /* 55 is not far enough ahead */
 
 	e->queue[e->queue_n++] = (struct effect){.type = FX_CEILING, .ceiling_n = 66};
 	e->queue[e->queue_n++] = (struct effect){.type = FX_REPLY};
@@ -761,7 +763,7 @@ static void test_shard_closes_frames_begun_after_work(void **state)
 	node_fini(&n);
 }
 
-/* Danger: each start of a node that never votes moves all tokens a minute further ahead. */
+/* Danger: each start of a node that never votes moves all tokens further ahead. */
 static void only_masters_reserve_ballots_ahead_and_once(void **state)
 {
 	(void)state;
@@ -777,7 +779,7 @@ static void only_masters_reserve_ballots_ahead_and_once(void **state)
 		node_loops(&n, 3);
 		if (all[i] == NODE_RESYNC || all[i] == NODE_ACTIVE) {
 			assert_true(control_reads(&n, MAIL_RAISE_CEILING, &asked, sizeof asked));
-			assert_int_equal(asked, 6 * CEILING_STEP_N);
+			assert_int_equal(asked, 5 * CEILING_STEP_N + AHEAD_N);
 		}
 		assert_false(control_reads(&n, MAIL_RAISE_CEILING, &asked, sizeof asked));
 		node_fini(&n);
