@@ -178,6 +178,16 @@ const struct scenario queue_moments[] = {
 			{100, C, LOCK_WAIT, 1, 50, 8, .every = 1, .wait_ms = 180},
 			{198, OPERATOR, DROP, 2, 20, .leaves = N(1)}, {200, A, RELEASE, 2},
 			{206, OPERATOR, RESTART, 2, 1750}, {0}}},
+	{"polled-waiter",
+		"a client polls beside a waiter that needs the vote of a queue owner which has "
+		"missed the release",
+		.ms = 2000, .masters = 4, .faults_from_ms = 200, .faults_ms = 203,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 2, 4000}, {5, C, LOCK, 3, 4},
+			{10, B, LOCK_WAIT, 3, 50, .wait_ms = 1800},
+			{198, OPERATOR, DROP, 2, 20, .leaves = N(1)}, {200, A, RELEASE, 2},
+			{206, OPERATOR, RESTART, 2, 1750}, {220, C, TAKE, 3, 4, 8, .every = 200},
+			{0}}},
 	{"unheard-owner",
 		"two clients keep waiting briefly; the queue owner has missed the release, and too "
 		"few masters hear it",
