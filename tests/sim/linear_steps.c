@@ -297,6 +297,18 @@ static void add_unseen_ghosts(const struct history *h, unsigned k, uint32_t end)
 	}
 }
 
+static uint64_t last_found_held(const struct step *ghost)
+{
+	uint64_t last = 0;
+	for (const struct step *p = steps; p < ghost; p++) {
+		bool held =
+			p->kind == STEP_READ || p->kind == STEP_EXTEND || p->kind == STEP_UPDATE;
+		if (held && p->token == ghost->token && p->value == ghost->value && p->begin > last)
+			last = p->begin;
+	}
+	return last;
+}
+
 uint32_t steps_of_key(const struct world *w, unsigned k, const struct step **ret)
 {
 	last_use = calloc(2 * ((size_t)w->next_value + 1), sizeof *last_use);
@@ -311,6 +323,8 @@ uint32_t steps_of_key(const struct world *w, unsigned k, const struct step **ret
 	add_ghosts(w, k);
 	if (w->shard_level)
 		add_unseen_ghosts(&w->history, k, end);
+	for (uint32_t i = end; i < n_steps; i++)
+		steps[i].needed_at = last_found_held(&steps[i]);
 	free(last_use);
 	*ret = steps;
 	return n_steps;

@@ -24,6 +24,7 @@ struct step {
 	bool optional, repeats, any_value, exact, has_token;
 	uint32_t value, new_value;
 	uint64_t token, asked_token, until, begin, end, told;
+	uint64_t needed_at; /* STEP_GHOST: begin of the last step that found it held, or 0 */
 };
 
 /* Returns how many steps key @k has. *@ret is good until the next call. */

@@ -155,10 +155,11 @@ static void token_falls_from_above_the_lost_ceiling(bool bad)
 	op(OP_LOCK, 2, OUT_OK, 5);
 }
 
+enum { ATTEMPTS = 22 };
+
 /* Danger: the search takes attempts before their readers come, and gives up on a good history. */
 static void many_attempts_are_read_after_the_loss(bool bad)
 {
-	enum { ATTEMPTS = 22 };
 	world.forgotten.n = ATTEMPTS;
 	for (uint32_t n = ATTEMPTS; n > 0; n--)
 		world.history.attempt[world.history.attempts++] =
@@ -167,6 +168,15 @@ static void many_attempts_are_read_after_the_loss(bool bad)
 		op(OP_READ_QUORUM, n, OUT_OK, n);
 	if (bad)
 		op(OP_READ_QUORUM, 1, OUT_OK, 1);
+}
+
+/* Danger: the same, where a release without an answer ends an attempt before the next is taken. */
+static void many_attempts_are_read_beside_unknown_releases(bool bad)
+{
+	world.node[1].cfg.attempt_ms = 100;
+	for (uint32_t n = 1; n <= ATTEMPTS; n++)
+		op(OP_RELEASE, n, OUT_UNKNOWN, 0);
+	many_attempts_are_read_after_the_loss(bad);
 }
 
 static void refused_shorten(bool bad)
@@ -215,6 +225,7 @@ int main(void)
 		TWINS(token_falls_before_the_loss),
 		TWINS(token_falls_from_above_the_lost_ceiling),
 		TWINS(many_attempts_are_read_after_the_loss),
+		TWINS(many_attempts_are_read_beside_unknown_releases),
 		TWINS(refused_shorten),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
