@@ -164,6 +164,7 @@ unit_tests = [
     ['peers_missed', files('test_peers_missed.c'), [peers_world, wire_dep, base_dep]],
     ['peers_slewed', files('test_peers_slewed.c'), [peers_world, wire_dep, base_dep]],
     ['peers_config', files('test_peers_config.c'), [peers_world, wire_dep, base_dep]],
+    ['shard_loop', files('test_shard_loop.c'), [peers_world, wire_dep, base_dep]],
     ['client', files('test_client.c'), [client_world, shard_dep]],
     ['client_commands', files('test_client_commands.c'), [client_world, shard_dep]],
     ['client_cork', files('test_client_cork.c'), [client_world, shard_dep]],

@@ -1,5 +1,5 @@
-/* Shards with links in memory, for test_peers*.c: shard.c, peers*.c and mailbox.c are real;
- * the engine and the clients are stubs that write down what they are told. */
+/* Shards with links in memory, for test_peers*.c and test_shard_loop.c: shard.c, peers*.c and
+ * mailbox.c are real; the engine and the clients are stubs that write down what they are told. */
 #pragma once
 
 #include "frontend/frontend.h"
