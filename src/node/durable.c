@@ -120,7 +120,8 @@ static void warn_unsaved(uint64_t top_n, uint32_t left_ms)
 		log_warn("leases are not saved: a change of the members is under way. %s", cost);
 	else
 		log_warn("leases are not saved: tokens are %.0f s ahead of the clock. %s. After a "
-			 "kill or an upgrade that passes; else set the clocks right",
+			 "kill or an upgrade that passes; else set the clocks right, and wait "
+			 "until they have caught up",
 			ahead_s, cost);
 }
 
