@@ -279,7 +279,8 @@ const struct scenario recovery_moments[] = {
 		"a master meets the promise of a lock that it lacks while another one is away; "
 		"both masters of that lock start with their entries",
 		AT_REST, .nodes = 4,
-		.faults_from_ms = 2308 /* until it votes, a new link costs master 2 its entries */,
+		.faults_from_ms =
+			2308 /* before, a new link costs master 2 its entries (protocol.md 4) */,
 		.faults_ms = 2312, .exact = true,
 		.acts = ACTS{{0, OPERATOR, DROP, 4, 3000, .leaves = N(3)}, {2, A, LOCK, 4, 40000},
 			{4, OPERATOR, DROP, 4, 3000, .leaves = N(1) | N(2)},
