@@ -105,6 +105,12 @@ class Browser:
         """Go there; the page may still be loading."""
         self.call("Page.navigate", url=url)
 
+    def leave(self) -> None:
+        """Go to an empty page, and forget what the last one has logged."""
+        self.open("about:blank")
+        self.value("0")  # the last events of that page come before this answer
+        self.complaints.clear()
+
     def value(self, expression: str) -> Any:
         """What JavaScript in the page says."""
         result = self.call("Runtime.evaluate", expression=expression, returnByValue=True,

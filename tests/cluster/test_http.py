@@ -414,7 +414,6 @@ class Monitoring(TestCase):
 
 
 @unittest.skipUnless(has_http(), NOT_HERE)
-@unittest.skipUnless(has_http(), NOT_HERE)
 class Users(TestCase):
     """A node that asks clients who they are, and shows itself to anybody."""
 
@@ -441,6 +440,7 @@ class Users(TestCase):
                 self.assertNotIn(digest, get(address, path)[2])
 
 
+@unittest.skipUnless(has_http(), NOT_HERE)
 @unittest.skipUnless(browser.PROGRAM, "no chromium (tools/install_deps web installs it)")
 class Page(TestCase):
     """What a person sees, in a real browser."""
@@ -460,6 +460,7 @@ class Page(TestCase):
         cls.cluster.close()
 
     def setUp(self):
+        self.page.leave()  # the page of the test before still asks its node, which may have stopped
         self.page.open(f"http://{self.cluster[1].options['http']}/")
 
     def shows(self, selector, text):
