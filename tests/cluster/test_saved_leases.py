@@ -15,6 +15,7 @@ FILL_MS = 300000
 REFUSED_MAX = 200  # each thread has its keys, and so many refusals say that all are full
 HELD_MS = 300000
 KEYS = [f"key-{i}" for i in range(40)]
+COST_OF_UNSAVED = "If all nodes are stopped now, the next start waits for --max-lease"
 
 
 def leases_path(node):
@@ -212,7 +213,8 @@ class SavedLeases(TestCase):
         gain_s = (self.token(cluster[2], "second") - first) / 1e6 - (time.time() - began)
         self.assertLess(gain_s, 1)
         # On a machine that needs half a minute for this the ballots are not ahead any more.
-        self.assertRegex(log, r"leases are not saved: tokens are \d+ s ahead of the clock|leases back")
+        self.assertRegex(log, r"leases are not saved: tokens are \d+ s ahead of the clock\. "
+                              f"{COST_OF_UNSAVED}|leases back")
         cluster.close()
 
     def test_a_master_whose_disk_fails_in_a_change_says_what_its_stop_costs(self) -> None:
@@ -225,7 +227,8 @@ class SavedLeases(TestCase):
             client.send("SETNODES", "MASTERS", 1, 2, 3, "REPLICAS", replica.id)
             eventually(lambda: "cannot write" in cluster[3].log(), "node 3 cannot write the change")
             self.assertEqual(cluster[3].terminate(), 0)
-        self.assertIn("leases are not saved: a change of the members is under way", cluster[3].log())
+        self.assertIn(f"leases are not saved: a change of the members is under way. {COST_OF_UNSAVED}",
+                      cluster[3].log())
         self.assertIn("cannot note the last token", cluster[3].log())
         cluster.close()
 
