@@ -204,30 +204,34 @@ void fixture_free(struct fixture *f)
 	free(f);
 }
 
+/* Returns false if mail number @i is gone, or has to wait. */
+static bool deliver(struct fixture *f, unsigned i)
+{
+	struct fixture_mail *m = &f->mail[i % MAIL_MAX];
+	if (!m->used || m->delayed || m->due_ns > f->now_ns || f->node[m->to].paused)
+		return false;
+	struct msg msg;
+	size_t used;
+	m->used = false;
+	if (!f->node[m->to].down && !f->cut[m->from][m->to] && f->node[m->to].moves == m->moves) {
+		assert_int_equal(msg_decode(m->bytes, m->len, &msg, &used), 0);
+		assert_int_equal(used, m->len);
+		f->messages++;
+		step(f, m->to,
+			&(struct event){
+				.type = EV_MSG, .msg = {m->from, &msg, hash_bytes(msg.key)}});
+	}
+	free(m->bytes);
+	while (f->mail_head != f->mail_tail && !f->mail[f->mail_head % MAIL_MAX].used)
+		f->mail_head++;
+	return true;
+}
+
 bool fixture_deliver_one(struct fixture *f)
 {
-	unsigned end = f->mail_tail;
-	for (unsigned i = f->mail_head; i != end; i++) {
-		struct fixture_mail *m = &f->mail[i % MAIL_MAX];
-		if (!m->used || m->delayed || m->due_ns > f->now_ns || f->node[m->to].paused)
-			continue;
-		struct msg msg;
-		size_t used;
-		m->used = false;
-		if (!f->node[m->to].down && !f->cut[m->from][m->to] &&
-			f->node[m->to].moves == m->moves) {
-			assert_int_equal(msg_decode(m->bytes, m->len, &msg, &used), 0);
-			assert_int_equal(used, m->len);
-			f->messages++;
-			step(f, m->to,
-				&(struct event){.type = EV_MSG,
-					.msg = {m->from, &msg, hash_bytes(msg.key)}});
-		}
-		free(m->bytes);
-		while (f->mail_head != f->mail_tail && !f->mail[f->mail_head % MAIL_MAX].used)
-			f->mail_head++;
-		return true;
-	}
+	for (unsigned i = f->mail_head; i != f->mail_tail; i++)
+		if (deliver(f, i))
+			return true;
 	return false;
 }
 
@@ -235,8 +239,9 @@ void fixture_settle(struct fixture *f)
 {
 	if (f->hold)
 		return;
-	while (fixture_deliver_one(f))
-		;
+	/* One pass is enough: a delivery only adds mail at the tail. */
+	for (unsigned i = f->mail_head; i != f->mail_tail; i++)
+		deliver(f, i);
 }
 
 void fixture_tick(struct fixture *f, unsigned id)
