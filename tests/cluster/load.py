@@ -32,7 +32,7 @@ class Load:
         for _ in range(2):
             self.workers.start(
                 clients={"lock": clients * 3 // 8, "register": clients // 8}, keys=200, registers=8,
-                max_lease=CLIENT_LEASE_MS, attempt=OPTIONS["attempt_time"])
+                max_lease=CLIENT_LEASE_MS, attempt=OPTIONS["attempt_time"], report_seconds=0.2)
 
     def begin(self, begun=None):
         """Until they have got going."""

@@ -42,8 +42,9 @@ def other_shell(case, library, address, *more):
     where = address.rsplit(":", 1)
     if library == "hiredis":
         return Shell(case, [HIREDIS, *where])
+    # Node would read a machine's extra certificates at each start.
     return Shell(case, ["node", os.path.join(HERE, "npm/shell.js"), library, *where, *more],
-                 env={**os.environ, "NODE_PATH": os.path.join(NPM, "node_modules")})
+                 env={**os.environ, "NODE_PATH": os.path.join(NPM, "node_modules"), "NODE_EXTRA_CA_CERTS": ""})
 
 
 class Libraries(ClusterCase):

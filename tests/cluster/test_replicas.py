@@ -275,9 +275,9 @@ class Costs(Case):
         self.addCleanup(load.close)
         load.begin()
         rates = []
-        for what in ("with the replica", "while it stands", "after it"):
+        for what, seconds in (("with the replica", 2), ("while it stands", 4), ("after it", 2)):
             grants, began = load.workers.grants(), time.monotonic()
-            load.during(what, time.sleep, 4)
+            load.during(what, time.sleep, seconds)
             rates.append((load.workers.grants() - grants) / (time.monotonic() - began))
             if what == "with the replica":
                 cluster[4].pause()

@@ -543,7 +543,7 @@ class Floods(Strangers):
     def test_others_work_meanwhile(self):
         cluster = self.cluster(threads=2)
         node = cluster[1]
-        over = threading.Event()
+        full, over = threading.Event(), threading.Event()
 
         def crowd():
             halves = []
@@ -553,12 +553,14 @@ class Floods(Strangers):
                 halves.append(self.half_open(node, f"127.0.0.{10 + turn % 20}"))
                 if len(halves) > PLACES:
                     halves.pop(0).close()
+                    full.set()
         threads = [threading.Thread(target=crowd) for _ in range(2)]
         for thread in threads:
             thread.start()
         try:
             with node.by_tls() as old:
-                for turn in range(50):
+                self.assertTrue(full.wait(60), "more strangers than places have come")
+                for turn in range(10):
                     with node.by_tls() as new:
                         self.granted(new.cmd("LOCK", f"k{turn}", "v", 20000))
                     self.assertEqual(old.cmd("PING"), b"PONG")

@@ -3,7 +3,7 @@
 
 A process of its own, so that it can be stopped and killed; its clients are threads. It reads one
 line, how to behave (see start()), writes its history to a file (judge.py tells the records), a
-line of counts to stdout each second, and ends when its stdin does.
+line of counts to stdout at intervals, and ends when its stdin does.
 """
 import collections
 import json
@@ -410,6 +410,7 @@ DEFAULTS = {
     "seed": 1, "worker": 0, "max_lease": 2000, "attempt": 250, "drift_ppm": 1000, "wander": 0.2,
     "keys": 5, "registers": 2, "sets": ["fenced"], "set_lease": 300, "self_stop": 0.0,
     "batch": 32, "judged": 100, "window": 0, "resource": None, "clients": {"lock": 4},
+    "report_seconds": 1,
 }
 
 
@@ -449,7 +450,7 @@ def serve():
             worker.history.flush()
             print(json.dumps({"counts": worker.counts, "streaks": worker.streaks.spans,
                               "gaps": list(worker.gaps.values())}), flush=True)
-    while not worker.stop.wait(1):
+    while not worker.stop.wait(worker.config["report_seconds"]):
         # In this order: told to stop, they end.
         if not all(thread.is_alive() for thread in threads) and not worker.stop.is_set():
             os._exit(3)  # it has returned without an exception
