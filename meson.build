@@ -40,9 +40,10 @@ if get_option('fuzz')
 endif
 
 # For programs that tests run often or for long: calls into gcc's shared sanitizers take a tenth of their time.
+# At a fixed address the loader need not relocate the sanitizers' tables at each start.
 static_sanitizers = []
 if cc.get_id() == 'gcc' and get_option('b_sanitize') == 'address,undefined'
-    static_sanitizers = ['-static-libasan', '-static-libubsan']
+    static_sanitizers = ['-static-libasan', '-static-libubsan'] + (get_option('b_pie') ? [] : ['-no-pie'])
 endif
 
 # As a subproject this is the client library for the program around it, and nothing else.

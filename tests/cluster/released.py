@@ -20,7 +20,7 @@ def run(*command: str) -> "subprocess.CompletedProcess[str]":
 def build(folder: str) -> None:
     for command in (f"git -C '{ROOT}' archive {RELEASED} | tar x -C '{folder}'",
                     f"rm -rf '{folder}/build'",
-                    f"meson setup '{folder}/build' '{folder}' --buildtype=plain -Doptimization=1",
+                    f"meson setup '{folder}/build' '{folder}' --buildtype=plain -Dtests=disabled",
                     f"ninja -C '{folder}/build' src/server/lockerd"):
         done = run("sh", "-c", command)
         if done.returncode != 0:

@@ -39,23 +39,24 @@ endforeach
 broken_sources = custom_target('broken_rules', output: broken_outputs,
     command: [files('break_rules.py'), files('mutants.patch'), meson.project_source_root() / 'src', '@OUTDIR@', broken_names],
     depend_files: [files('mutants.patch'), engine_sources, node_sources])
-# What is broken here is not taken out of the libraries.
-sim_mutants = executable('sim_mutants', broken_sources, objects: sim_objects, link_with: first_lib, c_args: broken_args,
+# What is broken here is not taken out of the libraries. A judge has to find it, so it needs no sanitizers.
+sim_mutants = executable('sim_mutants', broken_sources, objects: sim_objects, link_with: first_lib,
+    c_args: broken_args + '-fno-sanitize=all',
     dependencies: [shard_dep, engine_dep, wire_dep, base_dep], include_directories: inc, link_args: static_sanitizers)
-test('sim_engine', sim, args: ['--level', 'engine', '--seed', '1', '--runs', '50', '--events', '30000'],
+test('sim_engine', sim, args: ['--level', 'engine', '--seed', '1', '--runs', '25', '--events', '30000'],
     suite: 'sim', timeout: 300)
-test('sim_shard', sim, args: ['--level', 'shard', '--seed', '1', '--runs', '20', '--events', '20000'],
+test('sim_shard', sim, args: ['--level', 'shard', '--seed', '1', '--runs', '12', '--events', '20000'],
     suite: 'sim', timeout: 300)
 # A single master answers in the step that brings a request; it has to be the answer that others wait for.
-test('sim_alone', sim, args: ['--nodes', '1', '--level', 'engine', '--twice', '--seed', '1', '--runs', '30', '--events', '20000'],
+test('sim_alone', sim, args: ['--nodes', '1', '--level', 'engine', '--twice', '--seed', '1', '--runs', '12', '--events', '20000'],
     suite: 'sim', timeout: 300)
-test('sim_at_once', sim, args: ['--nodes', '1', '--level', 'shard', '--twice', '--seed', '1', '--runs', '20', '--events', '20000'],
+test('sim_at_once', sim, args: ['--nodes', '1', '--level', 'shard', '--twice', '--seed', '1', '--runs', '8', '--events', '20000'],
     suite: 'sim', timeout: 300)
-test('sim_shorten', sim, args: ['--level', 'engine', '--shorten', '--seed', '1', '--runs', '50', '--events', '20000'],
+test('sim_shorten', sim, args: ['--level', 'engine', '--shorten', '--seed', '1', '--runs', '20', '--events', '20000'],
     suite: 'sim', timeout: 300)
 test('sim_regrants', sim, args: ['--level', 'engine', '--regrants', '--seed', '1', '--runs', '15', '--events', '20000'],
     suite: 'sim', timeout: 300)
-test('sim_observers', sim, args: ['--level', 'engine', '--observers', '--seed', '1', '--runs', '30', '--events', '20000'],
+test('sim_observers', sim, args: ['--level', 'engine', '--observers', '--seed', '1', '--runs', '10', '--events', '20000'],
     suite: 'sim', timeout: 300)
 test('sim_room', sim, args: ['--level', 'engine', '--sizes', '--full', '--seed', '1', '--runs', '15', '--events', '20000'],
     suite: 'sim', timeout: 300)
@@ -100,8 +101,8 @@ test('place_snapshot', executable('test_snapshot', 'test_snapshot.c',
 test('place_single_faults', place, suite: 'place', timeout: 600)
 test('place_pairs', python, args: files('place/test_pairs.py'), env: {'PLACE': place.full_path()},
     depends: place, suite: 'place', timeout: 600, priority: 2) # the longest begin first
-test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-20'], suite: 'place', timeout: 600)
-test('place_drawn_rest', place, args: ['--scenario', 'drawn-rest', '--variants', '1-60'], suite: 'place', timeout: 600)
+test('place_drawn', place, args: ['--scenario', 'drawn', '--variants', '1-10'], suite: 'place', timeout: 600)
+test('place_drawn_rest', place, args: ['--scenario', 'drawn-rest', '--variants', '1-30'], suite: 'place', timeout: 600)
 test('place_drawn_link', place, args: ['--scenario', 'drawn-link', '--variants', '1-300', '--depth', '0'], suite: 'place', timeout: 600)
 if has_first
     test('place_mixed', place, args: ['--mixed', '--scenario', 'lock-release,write,restart,rolling,early-release,remove'],

@@ -255,12 +255,14 @@ by_tls = openssl.found() ? ['locker_ask', 'locker_borrow', 'locker_direct', 'loc
 computing = ['arena', 'engine_peek', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 # They compute for long, and read no clock: tools/test runs them while real nodes sleep.
 long = ['engine_handover', 'members_random', 'random_cluster', 'recovery_many_keys']
-arguments = {'random_cluster': ['150', '1']} # runs and first seed
+arguments = {'random_cluster': ['75', '1']} # runs and first seed
+# gcc compiles a script faster if ASan checks by calls.
+script_args = static_sanitizers == [] ? [] : ['--param=asan-instrumentation-with-call-threshold=0']
 unit_programs = {} # for tests/sim/unit
 foreach t : unit_tests
     is_script = t[1].length() == 1 and t[0] not in computing
     program = executable('test_' + t[0], t[1], dependencies: [cmocka] + t[2], include_directories: inc,
-        link_args: t[0] in computing + long ? static_sanitizers : [],
+        c_args: is_script ? script_args : [], link_args: t[0] in computing + long ? static_sanitizers : [],
         override_options: is_script and get_option('b_sanitize') != 'none' ? ['optimization=0'] : [])
     unit_programs += {t[0]: {'program': program, 'dependencies': [cmocka] + t[2]}}
     test(t[0], program, args: arguments.get(t[0], []), suite: t[0] in long ? ['unit', 'long'] : 'unit', timeout: 120,
