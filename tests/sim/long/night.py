@@ -23,7 +23,7 @@ WAYS = (
     ("engine", "--drill forgetful"), ("engine", "--drill routes"), ("shard", "--drill routes"),
     ("engine", "--shorten"), ("engine", "--redlock"), ("engine", "--observers --regrants"),
     ("engine", "--mixed"), ("engine", "--mixed --drill routes"), ("engine", "--mixed --drill members"),
-    ("shard", "--nodes 1"), ("engine", "--nodes 2"), ("engine", "--sizes --full"),
+    ("shard", "--nodes 1 --twice"), ("engine", "--nodes 2"), ("engine", "--sizes --full"),
 )
 TRAININGS = [("--level", level, "--runs", "20") for level in SOURCES]
 
