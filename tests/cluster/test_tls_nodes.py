@@ -281,7 +281,7 @@ class UnderLoad(Secured):
             for node in cluster.nodes:
                 self.write(f"secret{node.id}", *lines)
                 said = node.log().count("read again")
-                if (node.id, lines) != (2, (new, old)):  # once a node has to look by itself
+                if node.id != 2:  # it looks by itself
                     node.send_signal(signal.SIGHUP)
                 eventually(lambda: node.log().count("read again") > said, "the file is read again", 60)
             load.more()
