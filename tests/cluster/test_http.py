@@ -476,6 +476,7 @@ class Page(TestCase):
             cluster.rule([(3, 1), (1, 3)], {"delay": [700, 700]})
             self.shows("#verdict", "messages of node 3 come too late")
             self.shows("#nodes", "active, late")
+            self.assertEqual(self.page.complaints, [])
 
     def test_page(self):
         page = self.page
