@@ -1,5 +1,6 @@
 /* Finds the locks that only a bare majority of the masters shows. Their holders may be unable to
- * extend them if one of these masters stops. Masters of the first release do not report them.
+ * extend them if one of these masters stops. Masters of the first release do not report them,
+ * and no master knows what it has missed of a node that has not come back.
  * Bounds Memory for the locks that some masters have listed and others not yet. */
 #pragma once
 
@@ -34,7 +35,7 @@ enum census_result {
 };
 
 /* Asks each master of @cluster one question. Unless the census is complete, it writes the reason
- * to @cluster->text. */
+ * to @cluster->text. @cluster->lasts: the user lacks a right. */
 enum census_result census_step(
 	struct census *c, const struct options *o, struct readiness *cluster);
 /* Frees everything. The next step begins anew. */

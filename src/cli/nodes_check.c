@@ -44,6 +44,9 @@ static enum status report(const struct options *o, enum status status, const cha
 
 struct check {
 	const struct options *options;
+	int64_t wait_ms;
+	bool quick;  /* a census only beside the first release */
+	bool denied; /* the same, for this user may not list the locks */
 	struct watched nodes;
 	struct census census;
 	struct readiness found;
@@ -58,26 +61,32 @@ static void show_progress(struct check *c, enum status status)
 	(void)report(c->options, status, c->found.text);
 }
 
+static bool takes_census(const struct check *c)
+{
+	return c->found.needs_census || !(c->quick || c->denied);
+}
+
 static enum status compare_locks(struct check *c)
 {
 	enum census_result result;
 
 	while ((result = census_step(&c->census, c->options, &c->found)) == CENSUS_BUSY)
 		show_progress(c, STATUS_UNSURE);
-	return result == CENSUS_COMPLETE ? STATUS_DONE : STATUS_UNSURE;
+	c->denied = c->found.lasts;
+	return result == CENSUS_COMPLETE || !takes_census(c) ? STATUS_DONE : STATUS_UNSURE;
 }
 
 static enum status check_once(struct check *c)
 {
 	enum status status = look(&c->nodes, c->options->timeout_ms, &c->found);
 
-	if (status == STATUS_DONE && c->found.needs_census && compare_locks(c) != STATUS_DONE)
+	if (status == STATUS_DONE && takes_census(c) && compare_locks(c) != STATUS_DONE)
 		return STATUS_UNSURE;
 	/* A short look confirms it. The answers may have grown old beside a node that hangs, and a
 	 * link may have come back between STATS and NODES. */
 	if (status == STATUS_DONE)
 		status = look(&c->nodes, FRESH_MS, &c->found);
-	if (status == STATUS_DONE && c->found.needs_census && c->found.epoch != c->census.epoch) {
+	if (status == STATUS_DONE && takes_census(c) && c->found.epoch != c->census.epoch) {
 		(void)snprintf(
 			c->found.text, sizeof c->found.text, "the masters have just changed");
 		status = STATUS_UNSURE;
@@ -86,16 +95,40 @@ static enum status check_once(struct check *c)
 	return status;
 }
 
+/* What is known of the locks when no obstacle is left. */
+static const char *evidence(const struct check *c)
+{
+	if (c->found.needs_census)
+		return "each lock that a majority listed has a copy to spare; those of an earlier "
+		       "release cannot report missing locks that came since";
+	if (c->denied)
+		return "none reports missing locks; their locks were not compared, for this user "
+		       "may not read all keys";
+	if (c->quick)
+		return "none reports missing locks";
+	return "none reports missing locks; each lock that a majority listed has a copy to spare";
+}
+
+static bool parse_words(struct check *c, int n, char **words)
+{
+	for (int i = 0; i < n; i++) {
+		if (strcmp(words[i], "--quick") == 0)
+			c->quick = true;
+		else if (strcmp(words[i], "--wait") != 0 || ++i == n ||
+			 !duration_parse(words[i], &c->wait_ms))
+			return false;
+	}
+	return true;
+}
+
 int nodes_check_program(const struct options *o, int n, char **words)
 {
 	static struct check c;
 	struct instant since = instant_now();
-	int64_t wait_ms = 0;
 
-	if (n != 0 &&
-		(n != 2 || strcmp(words[0], "--wait") != 0 || !duration_parse(words[1], &wait_ms)))
-		return usage_error(
-			"usage: locker nodes check [--wait TIME], with a time such as 2m");
+	if (!parse_words(&c, n, words))
+		return usage_error("usage: locker nodes check [--wait TIME] [--quick], with a time "
+				   "such as 2m");
 	c.options = o;
 	c.reported = since;
 	enum status status = watch_open(&c.nodes, o);
@@ -105,10 +138,14 @@ int nodes_check_program(const struct options *o, int n, char **words)
 		return report_failure(
 			o, STATUS_UNSURE, "error", bytes_str("out of files or threads"));
 	while ((status = check_once(&c)) != STATUS_DONE && !c.found.lasts &&
-		elapsed_ns(since) / NS_PER_MS < wait_ms) {
+		elapsed_ns(since) / NS_PER_MS < c.wait_ms) {
 		show_progress(&c, status);
 		(void)poll(NULL, 0, PAUSE_MS);
 	}
 	census_end(&c.census);
+	if (status == STATUS_DONE)
+		(void)snprintf(c.found.text, sizeof c.found.text,
+			"one master may stop: all %u vote and hear each other, and %s",
+			c.found.n_masters, evidence(&c));
 	return report(o, status, c.found.text);
 }

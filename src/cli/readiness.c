@@ -107,6 +107,32 @@ static bool hears_the_others(const struct verdict *v, const struct told *master)
 	return true;
 }
 
+static bool is_linked(const struct node_view *node)
+{
+	return node && node->links > 0;
+}
+
+/* Replicas and nodes that are no members grant locks, too. A master looks for those that it has
+ * missed only when the link is back. */
+static bool hears_all_coordinators(const struct verdict *v, const struct told *master)
+{
+	for (unsigned i = 0; i < v->latest->view.n_masters; i++) {
+		const struct told *peer = report_of(v->all, v->latest->view.masters[i]);
+
+		for (unsigned k = 0; peer && k < peer->view.n_nodes; k++) {
+			const struct node_view *node = &peer->view.nodes[k];
+
+			if (node->id != master->id && is_linked(node) &&
+				!is_linked(cluster_view_find(&master->view, node->id)))
+				return obstacle(v,
+					"master %u has no link to node %u, and misses the locks "
+					"that are taken there: look at their logs",
+					master->id, node->id);
+		}
+	}
+	return true;
+}
+
 static bool has_the_locks(const struct verdict *v, const struct told *master)
 {
 	char left[DURATION_TEXT_BYTES];
@@ -170,16 +196,10 @@ enum status readiness_of(const struct watched *all, struct readiness *ret)
 		return STATUS_REFUSED;
 	}
 	if (!each_master(&v, votes) || !each_master(&v, hears_the_others) ||
-		!each_master(&v, has_the_locks))
+		!each_master(&v, hears_all_coordinators) || !each_master(&v, has_the_locks))
 		return STATUS_UNSURE;
 	ret->epoch = v.latest->view.epoch;
 	ret->quorum = masters / 2 + 1;
 	(void)each_master(&v, note_master);
-	(void)snprintf(ret->text, sizeof ret->text,
-		"one master may stop: all %u vote and hear each other%s", masters,
-		ret->needs_census
-			? ", and each lock that a majority listed has a copy to spare; those of an "
-			  "earlier release cannot report missing locks that came since"
-			: ", and none reports missing locks");
 	return STATUS_DONE;
 }

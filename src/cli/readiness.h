@@ -4,7 +4,7 @@
 #include "watch.h"
 
 struct readiness {
-	char text[768]; /* why it may, or the first obstacle */
+	char text[768]; /* the first obstacle */
 	bool lasts;     /* no wait removes that obstacle */
 	/* The rest is known if it may. */
 	bool needs_census; /* some master cannot report missing locks: census.h */

@@ -132,7 +132,7 @@ const struct command commands[] = {
 		.repeat = LOCKER_REPEAT_READ,
 		.usage = "[set --masters ID,... [--replicas ID,...] [--yes]]\n"
 			 "                [set --max-lease TIME [--yes]]\n"
-			 "                [check [--wait TIME]]",
+			 "                [check [--wait TIME] [--quick]]",
 		.help = "Epoch, quorum, and a table of the nodes: role, state, the epoch that each "
 			"acts "
 			"by,\n"
@@ -151,6 +151,7 @@ const struct command commands[] = {
 			"reason: the same command again goes on where it was.\n"
 			"--max-lease: allow longer leases, for the life of the cluster.\n"
 			"check: may one master stop now? --node has to name all masters.\n"
+			"It compares their locks; --quick goes by their reports where it can.\n"
 			"Exit status 0: it may; 3: not yet, also after --wait;\n"
 			"1: the quorum needs every master."},
 	{.name = "stats",

@@ -39,6 +39,7 @@ foreach t : [
     ['replicas', 600, true, ['Reads', 'Log']],
     ['saved_leases', 360, true],
     ['nodes_check', 360, true],
+    ['outside_coordinator', 360, true],
     ['top', 360, true],
     ['looking', 360, true],
     ['leases', 360, true],

@@ -14,7 +14,7 @@ from unittest import mock
 
 from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, background, eventually, free_address, main
 from networks import ProxiedCluster, split
-from test_users import KIT, Guarded
+from test_users import KIT, Guarded, digest
 
 DONE, REFUSED, USAGE, NOT_NOW, UNREACHABLE = range(5)
 KEYS = [f"k{i}" for i in range(50)]
@@ -58,15 +58,16 @@ class Checking(TestCase):
         self.assertIn(part, text)
         self.assertEqual(status, expected)
 
-
-class NodesCheck(Checking):
     def agrees(self, cluster: Cluster) -> None:
-        self.says(DONE, "none reports missing locks", cluster.addresses(), "--wait", "1m")
+        """By the reports of the masters alone: their lists of locks would make up for a wrong one."""
+        self.says(DONE, "none reports missing locks", cluster.addresses(), "--wait", "1m", "--quick")
 
     def objects(self, cluster: Cluster, part: str) -> None:
         status, _ = eventually(lambda: part in (said := check(cluster.addresses()))[1] and said, part, pause=0.3)
         self.assertEqual(status, NOT_NOW)
 
+
+class NodesCheck(Checking):
     def all_keys(self, cluster: Cluster, verb: str, lease_ms: int = 60000) -> None:
         with cluster[1].client() as holder:
             for reply in holder.pipeline([(verb, key, "holder", lease_ms) for key in KEYS]):
@@ -101,7 +102,7 @@ class NodesCheck(Checking):
                 with self.subTest(reason), socket.create_server(split(address)) as listener, \
                         cluster[3].client() as third:
                     join = background(relay, listener, third.sock, old, new, true_replies)
-                    status, text = check(f"{cluster[1].address},{cluster[2].address},{address}")
+                    status, text = check(f"{cluster[1].address},{cluster[2].address},{address}", "--quick")
                     join()
                     self.assertEqual(status, NOT_NOW)
                     self.assertInTime(reason in text, f"heartbeats, or the reason is wrong: {text}")
@@ -112,7 +113,8 @@ class NodesCheck(Checking):
         with Cluster(3) as cluster, socket.create_server(split(address)) as listener, cluster[3].client() as third:
             self.agrees(cluster)
             join = background(relay, listener, third.sock, b"$3\r\nHOT\r\n", b"$4\r\nQUIT\r\n", 0)
-            self.says(DONE, "may stop", f"{cluster[1].address},{cluster[2].address},{address}", "--wait", "10s")
+            nodes = f"{cluster[1].address},{cluster[2].address},{address}"
+            self.says(DONE, "may stop", nodes, "--quick", "--wait", "10s")
             join()
 
     def test_an_address_that_hangs_leaves_no_old_verdict(self) -> None:
@@ -168,6 +170,7 @@ class NodesCheck(Checking):
             self.assertEqual(json.loads(check(cluster.addresses(), "--json")[1])["outcome"], "refused")
         self.says(UNREACHABLE, "no node answers", free_address())
         self.says(USAGE, "--wait TIME", free_address(), "--wait", "soon")
+        self.says(USAGE, "--wait TIME", free_address(), "--quick", "--wait")
 
 
 class Logins(Checking, Guarded):
@@ -176,6 +179,13 @@ class Logins(Checking, Guarded):
         for login, part in ("ops:wrong", "WRONGPASS"), ("", "NOAUTH"), (f"kit:{KIT}", "NOPERM"):
             with self.subTest(part), mock.patch.dict(os.environ, LOCKER_AUTH=login):
                 self.says(UNREACHABLE, part, nodes, "--wait", "1h")
+
+    def test_a_user_who_may_only_watch_hears_what_was_not_checked(self) -> None:
+        with open(self.path, "a", encoding="utf-8") as users:
+            users.write(f"user watcher on {digest(KIT)} +@watch\n")
+        nodes = self.cluster(3).addresses()
+        with mock.patch.dict(os.environ, LOCKER_AUTH=f"watcher:{KIT}"):
+            self.says(DONE, "their locks were not compared", nodes, "--wait", "1m")
 
     def test_a_node_that_has_hung_is_heard_when_it_refuses(self) -> None:
         """It lets the first question wait, and is never as quick as a look that does not wait for it."""

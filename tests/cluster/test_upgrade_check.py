@@ -8,7 +8,7 @@ import socket
 import subprocess
 from typing import Iterator
 
-from harness import LOCKER_CLI, PATIENT, background, eventually, free_address, main
+from harness import LOCKER_CLI, PATIENT, Cluster, background, free_address, main
 from networks import split
 from released import released
 from test_nodes_check import DONE, NOT_NOW, Checking, check, relay
@@ -36,12 +36,9 @@ class Census(Checking):
             for reply in client.pipeline(commands):
                 self.assertIsInstance(reply, list)
 
-    def agrees(self, cluster: AnyCluster) -> None:
-        self.says(DONE, "has a copy to spare", cluster.addresses(), "--wait", "1m")
-
-    def objects(self, nodes: str, part: str) -> None:
-        status, _ = eventually(lambda: part in (said := check(nodes))[1] and said, part, pause=0.3)
-        self.assertEqual(status, NOT_NOW)
+    def agrees(self, cluster: Cluster) -> None:
+        """Beside these masters even --quick lists the locks."""
+        self.says(DONE, "has a copy to spare", cluster.addresses(), "--wait", "1m", "--quick")
 
     @contextlib.contextmanager
     def altered(self, cluster: AnyCluster, old: bytes, new: bytes) -> Iterator[str]:
@@ -56,7 +53,7 @@ class Census(Checking):
         cluster = self.filled(3, full=(3,))
         self.agrees(cluster)
         self.ask(cluster, ("LOCK", "late\033", "holder", LEASE_MS))
-        self.objects(cluster.addresses(), r"master 3 lacks the lock 'late\x1b'")
+        self.objects(cluster, r"master 3 lacks the lock 'late\x1b'")
         join = background(self.agrees, cluster)
         self.ask(cluster, ("RELEASE", FILLERS[0], "holder"))
         self.ask(cluster, ("EXTEND", "late\033", "holder", LEASE_MS))
@@ -69,14 +66,14 @@ class Census(Checking):
         cluster = self.filled(3, full=(3,))
         self.agrees(cluster)
         self.ask(cluster, ("LOCK", "busy", "holder", LEASE_MS))
-        self.objects(cluster.addresses(), "lacks the lock 'busy'")
+        self.objects(cluster, "lacks the lock 'busy'")
         command = [LOCKER_CLI, "--node", cluster.addresses(), "nodes", "check", "--wait", "1m"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as waiting:
             self.assertInTime("lacks the lock 'busy'" in waiting.stdout.readline(), "heartbeats")
             self.ask(cluster, ("LOCK", "later", "holder", LEASE_MS), ("RELEASE", "busy", "holder"),
                      ("LOCK", "busy", "next", LEASE_MS))
             self.assertEqual(waiting.wait(100), DONE)
-        self.objects(cluster.addresses(), "up to 1 more")
+        self.objects(cluster, "up to 1 more")
 
     def test_four_of_five_copies_are_enough(self) -> None:
         cluster = self.filled(5, full=(5,))
@@ -87,7 +84,7 @@ class Census(Checking):
         cluster = self.filled(5, full=(4, 5))
         self.agrees(cluster)
         self.ask(cluster, ("LOCK", "late", "holder", LEASE_MS))
-        self.objects(cluster.addresses(), "master 4 lacks the lock 'late'")
+        self.objects(cluster, "master 4 lacks the lock 'late'")
 
     def test_a_master_that_does_not_list_its_locks_is_an_obstacle(self) -> None:
         cluster = self.filled(3, full=())
