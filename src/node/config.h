@@ -133,7 +133,7 @@ int config_fits_empty_file(const struct config *c, const char *path, char *why, 
  */
 int config_check_state(const struct config *c, FILE *out, char *why, size_t why_bytes);
 /* At a start without a state: log the files that stand for locks of which it will not know. */
-void config_warn_of_state_files(const struct config *c, bool begins_alone);
+void config_warn_of_state_files(const struct config *c, bool first_boot, bool alone);
 
 /* ---- config_tls.c: TLS for clients ---- */
 /* Do the options go together? 0, or -EINVAL with @why. */

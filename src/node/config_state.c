@@ -65,15 +65,25 @@ int config_check_state(const struct config *c, FILE *out, char *why, size_t why_
 	return r;
 }
 
-void config_warn_of_state_files(const struct config *c, bool begins_alone)
+static bool is_of_a_sole_master(const char *path)
+{
+	char why[256];
+	struct state found;
+	return state_file_peek(path, &found, why, sizeof why) == STATE_LOADED &&
+	       found.reg.committed.n_masters == 1;
+}
+
+void config_warn_of_state_files(const struct config *c, bool first_boot, bool alone)
 {
 	char path[CONFIG_STATE_PATH_BYTES];
 	if (c->ephemeral && config_has_state_file(c, c->id, path))
 		log_warn("%s is passed over, and will not know of the locks that are granted now: "
 			 "before a start with it, stop this node and wait for --max-lease",
 			path);
-	for (unsigned id = 1; begins_alone && !c->ephemeral && id <= NODE_ID_MAX; id++)
-		if (id != c->id && config_has_state_file(c, id, path))
+	/* The masters of a new cluster may share a folder. */
+	for (unsigned id = 1; first_boot && !c->ephemeral && id <= NODE_ID_MAX; id++)
+		if (id != c->id && config_has_state_file(c, id, path) &&
+			(alone || is_of_a_sole_master(path)))
 			log_warn("%s is of another node. If that was this one with another --id, "
 				 "its "
 				 "locks are forgotten, and may be granted a second time",

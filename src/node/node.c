@@ -207,7 +207,7 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 	bool master = membership_role(m, n->self.node) == ROLE_MASTER;
 	bool alone = master && m->n_masters == 1;
 	n->self.first_boot = c->new_cluster && master;
-	config_warn_of_state_files(c, alone && n->self.first_boot);
+	config_warn_of_state_files(c, n->self.first_boot, alone);
 	/* A file may have been lost. A cluster of this node alone has nobody who could know better:
 	 * what it may have promised is over with the leases that it may have granted. */
 	n->forgetful = !n->self.first_boot && !alone;

@@ -278,6 +278,16 @@ class PassedOver(TestCase):
             node.start(id=2)
             self.assertIn(f"{state_path(node)} is of another node", node.log())
 
+    def test_the_file_of_a_node_alone_before_a_cluster(self) -> None:
+        """The package begins with such a node. The files of the other new masters are no reason to warn."""
+        with Cluster(3, start=False) as cluster:
+            first = cluster[1]
+            first.start(id=255, masters=None)
+            first.terminate()
+            for node in cluster.nodes:
+                node.start(state_dir=first.state_dir)
+                self.assertEqual(re.findall(r"node-(\d+).state is of another node", node.log()), ["255"])
+
     def test_its_own_file_while_it_keeps_none(self):
         with Cluster(1) as cluster:
             node = cluster[1]

@@ -5,7 +5,8 @@ usage: tools/package.d/check.py FOLDER [PART...]       FOLDER: where tools/packa
 
 Parts, all of them by default:
   machine     install, lock, reload, upgrade, remove and purge, under a systemd
-  machines    three machines become a cluster as the manual tells, and are upgraded one by one under a lock
+  machines    three machines become a cluster as the manual tells, and are upgraded one by one under a lock;
+              a fourth joins
   container   the steps of tools/Containerfile; then a normal user, a root that is read-only, no io_uring
 
 Needs root and systemd-nspawn. The folders that it makes beside the packages are used again.
@@ -150,17 +151,34 @@ def check_machine(root: pathlib.Path) -> None:
 
 # ---- three machines ----
 
+def boot_on_bridge(root: pathlib.Path, number: int) -> Machine:
+    machine = Machine.boot(root, f"locker{number}", f"--network-bridge={BRIDGE}")
+    for words in (f"addr add 10.0.0.{number}/24 dev host0", "link set host0 up"):
+        run("nsenter", f"--target={machine.leader}", "--net", "ip", *words.split())
+    return machine
+
+
+def check_joiner(machine: Machine, secret: str) -> None:
+    """As the manual has it, while alice holds the lock."""
+    machine.run("systemctl", "mask", "locker")
+    install(machine, "/packages/locker_*.deb")
+    hold(shows(machine, "ActiveState") == "inactive", "a masked service grants no locks of its own")
+    machine.run("sh", "-c", f"cat >{SECRET}", text=secret)
+    machine.run("sh", "-c", f"cat >{CONFIG}",
+                text=f"id 4\ncluster locker\ncluster-secret {SECRET}\npeer-listen 10.0.0.4:7501\njoin 10.0.0.1:7501\n")
+    machine.run("systemctl", "unmask", "locker")
+    machine.run("systemctl", "enable", "--now", "locker")
+    hold("alice" in machine.run("locker", "holder", "deploy", "--quorum"), "a fourth machine joins")
+
+
 def check_machines(root: pathlib.Path) -> None:
     run("ip", "link", "add", BRIDGE, "type", "bridge")
     run("ip", "link", "set", BRIDGE, "up")
     machines = []
     try:
         for i in (1, 2, 3):
-            machine = Machine.boot(root, f"locker{i}", f"--network-bridge={BRIDGE}")
-            machines.append(machine)
-            for words in ((f"addr add 10.0.0.{i}/24 dev host0"), "link set host0 up"):
-                run("nsenter", f"--target={machine.leader}", "--net", "ip", *words.split())
-            install(machine, "/packages/locker_*.deb")
+            machines.append(boot_on_bridge(root, i))
+            install(machines[-1], "/packages/locker_*.deb")
         # As the manual has it. The addresses are those that the file has for an example.
         secret = machines[0].run("cat", SECRET)
         hold(secret not in (machine.run("cat", SECRET) for machine in machines[1:]),
@@ -181,6 +199,8 @@ def check_machines(root: pathlib.Path) -> None:
             machine.run("locker", "lock", "deploy", "bob", "1s", status=1)
         hold("alice" in machines[2].run("locker", "holder", "deploy", "--quorum"),
              "a lock outlives an upgrade of all three, one after the other")
+        machines.append(boot_on_bridge(root, 4))
+        check_joiner(machines[-1], secret)
     finally:
         for machine in machines:
             machine.end()
