@@ -2,6 +2,7 @@
  * configuration, in one file. */
 #include "node/internal.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/log.h"
@@ -19,6 +20,23 @@ uint64_t node_wall_n(void)
 	return now < BALLOT_MAX ? now : BALLOT_MAX;
 }
 
+static void log_removed(const struct node *n)
+{
+	log_error("cannot write %s: it was removed or replaced. Restart this node without that "
+		  "file and without --new-cluster, or it may grant its locks a second time",
+		n->file.path);
+}
+
+static void log_unwritten(const struct node *n, int error)
+{
+	if (error == -ENOENT)
+		log_removed(n);
+	else
+		log_error("cannot write %s: %s; trying every second, new locks and changes of the "
+			  "cluster wait for it",
+			n->file.path, strerror(-error));
+}
+
 /* False: not now, retry_at says when again. */
 static bool write_state(struct node *n, const struct state *s, uint64_t now_mclk)
 {
@@ -30,9 +48,7 @@ static bool write_state(struct node *n, const struct state *s, uint64_t now_mclk
 		n->retry_at = now_mclk + RETRY_MS * MS;
 		if (n->failure_said_at == 0 || now_mclk - n->failure_said_at >= REPORT_MS * MS) {
 			n->failure_said_at = now_mclk;
-			log_error("cannot write %s: %s; trying every second, new locks and "
-				  "changes of the cluster wait for it",
-				n->file.path, strerror(-r));
+			log_unwritten(n, r);
 		}
 		return false;
 	}
@@ -150,6 +166,10 @@ void durable_good_order(struct node *n, uint32_t left_ms)
 		return;
 	s.ceiling_n = top_n;
 	int r = state_file_write(&n->file, &s);
+	if (r == -ENOENT) {
+		log_removed(n);
+		return;
+	}
 	if (!noted && r != 0)
 		log_warn("cannot note the last token in %s: %s; after the next start tokens are "
 			 "ahead of the clock, as after a kill",

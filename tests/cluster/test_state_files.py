@@ -268,6 +268,30 @@ class Foreign(Case):
         self.welcome_again(node)
 
 
+class Removed(TestCase):
+    """Danger: the log promises that the next start waits. With --new-cluster still in the options it votes at once."""
+
+    ADVICE = "it was removed or replaced. Restart this node without that file and without --new-cluster"
+
+    def setUp(self) -> None:
+        cluster = Cluster(1, **PATIENT)
+        self.addCleanup(cluster.abandon)
+        self.node = cluster[1]
+        with self.node.client() as client:
+            self.granted(client.cmd("LOCK", "k", "v", 60000))
+        os.unlink(state_path(self.node))
+
+    def test_the_next_write_says_what_to_do(self) -> None:
+        with self.node.client() as client:
+            client.send("SETNODES", "MAXLEASE", 7200000)
+            eventually(lambda: self.ADVICE in self.node.log(), "the advice")
+
+    def test_so_does_the_stop(self) -> None:
+        self.node.terminate()
+        self.assertIn(self.ADVICE, self.node.log())
+        self.assertNotIn("the next start", self.node.log())
+
+
 class PassedOver(TestCase):
     """A node alone has nobody who could tell it of the locks that another file stands for."""
 
