@@ -442,7 +442,8 @@ LOCKER_API enum locker_outcome locker_update_async(
 
 /* Give the lock up. From the call on it is not valid, whatever comes of it, and it is extended no
  * more: an extension that is under way is waited for first. A node that does not answer is left for
- * the next one after a quarter of the lease at most. LOCKER_LOST: was not held. */
+ * the next one after a quarter of the lease at most. One that answers BUSY is asked up to three
+ * more times. LOCKER_LOST: was not held. */
 LOCKER_API enum locker_outcome locker_release(struct locker_lock *lock, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_release_async(
 	struct locker_lock *lock, locker_reply_fn fn, void *context);

@@ -166,6 +166,9 @@ enum lane {
 /* ---- requests ---- */
 
 enum { PATIENCE_GROWTH = 4 }; /* after a round in which no node was quick enough */
+/* Of the RELEASE of a lock, which its program cannot repeat. They need no pause: a node says BUSY
+ * when its own repetitions have used up the time. */
+enum { BUSY_REPEATS = 3 };
 
 struct request;
 /* Under the mutex; @reply is valid during the call. The request is freed afterwards. */
@@ -198,6 +201,7 @@ struct request {
 	int64_t wait_end_ns; /* of the wait that the command asks for */
 	int64_t answer_ns;   /* patience with one node */
 	unsigned attempts, refusals;
+	unsigned busy_repeats;       /* that are left */
 	unsigned losses;             /* tries without an answer, since it last stood */
 	enum locker_outcome refusal; /* the last that another node may not repeat */
 	bool background;             /* counted in client->background */
@@ -253,7 +257,8 @@ enum lane request_lane(const struct locker_client *c, const struct request *r);
 /* 0; 1: there is nothing to be said; -ENOBUFS. */
 int request_encode(struct request *r, struct locker_client *c, struct buf *out);
 /* 0: answered and freed; -ENOLINK: the same, and another node behind the client's only address may
- * do better; -EAGAIN: this node cannot serve it, try another; -EPROTO: this is no answer to it. */
+ * do better; -EAGAIN: this node cannot serve it, try another; -EBUSY: ask it again; -EPROTO: this
+ * is no answer to it. */
 int request_answer(struct locker_client *c, struct request *r, const struct resp_value *v);
 /* Call @r->done, and free @r. */
 void request_finish(struct locker_client *c, struct request *r, struct locker_reply *reply);

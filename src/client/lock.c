@@ -243,7 +243,9 @@ static enum locker_outcome send_release(struct locker_lock *l, struct hearer *he
 	enum locker_outcome outcome =
 		send(l, &command, l->client->call_ns, l->patience_ns, lock_released, hearer);
 
-	if (outcome != LOCKER_OK)
+	if (outcome == LOCKER_OK)
+		l->request->busy_repeats = BUSY_REPEATS;
+	else
 		l->state = LOCK_IDLE;
 	return outcome;
 }

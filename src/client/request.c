@@ -321,6 +321,11 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	r->moved |= reply.outcome == LOCKER_NOTREADY && (r->stands || has_waited);
 	if (r->raw)
 		raw_replied(c, r, &reply);
+	if (reply.outcome == LOCKER_BUSY && r->busy_repeats > 0 && c->now_ns < r->end_ns) {
+		r->busy_repeats--;
+		r->refusal = LOCKER_BUSY;
+		return -EBUSY;
+	}
 	bool is_full = reply.outcome == LOCKER_LIMIT;
 	bool elsewhere = asks_another(r, &reply);
 	if (elsewhere && c->now_ns < r->end_ns &&

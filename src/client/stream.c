@@ -22,6 +22,12 @@ static bool is_old_node(const struct request *r, const struct resp_value *v)
 	       v->type == RESP_ERR && bytes_eq(v->str, bytes_str("ERR syntax error"));
 }
 
+static void ask_again(struct locker_client *c, struct request *r)
+{
+	request_take_off(r);
+	conn_dispatch_again(c, r);
+}
+
 /* The next answer in order. 0, or -EPROTO: that is none. */
 static int answer(struct conn *conn, const struct resp_value *v)
 {
@@ -41,13 +47,14 @@ static int answer(struct conn *conn, const struct resp_value *v)
 	/* Who has left the line does not stand in another one. */
 	if (!r->unwanted && is_old_node(r, v)) {
 		c->no_async = true;
-		request_take_off(r);
-		conn_dispatch_again(c, r);
+		ask_again(c, r);
 		return 0;
 	}
 	int result = request_answer(c, r, v);
 	if (result == -EAGAIN)
 		conn_pass_over(conn, r);
+	else if (result == -EBUSY)
+		ask_again(c, r);
 	else if (result == -ENOLINK)
 		conn_dial_anew(conn);
 	return result == -EPROTO ? result : 0;

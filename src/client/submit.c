@@ -227,6 +227,7 @@ static void submit_in_background(
 {
 	struct request like = {.command = *command,
 		.is_hedge = is_hedge,
+		.busy_repeats = command->verb == LOCKER_RELEASE ? BUSY_REPEATS : 0,
 		.answer_ns = c->answer_ns,
 		.end_ns = later(c->now_ns, c->call_ns)};
 	struct request *r = submit(c, &like);

@@ -275,6 +275,30 @@ static void client_that_ends_stays_at_a_node_that_answers(void **state)
 	world_expect_nothing(&world);
 }
 
+static void answer_release(const char *raw)
+{
+	answer(world_expect_start(&world, 0, "RELEASE k"), raw);
+}
+
+static void busy_release_is_repeated_at_the_same_node(void **state)
+{
+	heard.calls = 0;
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	answer_release("-BUSY try again\r\n");
+	answer_release(RELEASED);
+	assert_int_equal(heard.calls, 1);
+	assert_int_equal(heard.reply.outcome, LOCKER_OK);
+}
+
+static void busy_release_of_a_freed_lock_is_repeated_three_times(void **state)
+{
+	locker_lock_free(lock);
+	lock = NULL;
+	for (unsigned i = 0; i < 4; i++)
+		answer_release("-BUSY try again\r\n");
+	world_expect_nothing(&world);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -298,6 +322,8 @@ int main(void)
 		TEST(client_that_ends_leaves_a_node_that_does_not_greet),
 		TEST(client_that_ends_repeats_no_extension),
 		TEST(client_that_ends_stays_at_a_node_that_answers),
+		TEST(busy_release_is_repeated_at_the_same_node),
+		TEST(busy_release_of_a_freed_lock_is_repeated_three_times),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
