@@ -78,6 +78,13 @@ static void say(struct hold *h, const char *what, const char *why)
 	say_of(h, h->wish->lock.key, what, why);
 }
 
+static int fail_to_start(struct hold *h, int error)
+{
+	say(h, "not acquired", strerror(-error));
+	write_unsaid(h);
+	return STATUS_NOT_ACQUIRED;
+}
+
 /* ---- the environment of the command ---- */
 
 static bool is_ours(const char *variable)
@@ -175,6 +182,21 @@ static _Noreturn void die_of(struct hold *h, int number)
 	_exit(128 + number);
 }
 
+/* A waiter that is stopped would keep its grant unused for a whole lease. To leave the line may
+ * take a while, and a script around us may be resumed before that. */
+static void suspend_waiter(struct hold *h)
+{
+	sigset_t pending;
+
+	holder_forget_at_least(&h->holder);
+	holder_end(&h->holder);
+	if (sigpending(&pending) != 0 || !sigismember(&pending, SIGCONT))
+		terminal_suspend();
+	int r = holder_start(&h->holder, &h->wish->lock, h->holder.begun);
+	if (r < 0)
+		exit(fail_to_start(h, r));
+}
+
 static void take_signals(struct hold *h)
 {
 	struct signalfd_siginfo info;
@@ -193,7 +215,7 @@ static void take_signals(struct hold *h)
 		if (h->phase != PHASE_SEEKS)
 			child_signal(&h->child, number);
 		else if (number == SIGTSTP)
-			terminal_suspend();
+			suspend_waiter(h);
 		else
 			die_of(h, number);
 	}
@@ -399,17 +421,14 @@ int hold_run(const struct hold_wish *w, bool *ret_again)
 	h.alarm_fd = alarm_open();
 	int r = h.alarm_fd < 0 ? h.alarm_fd : open_signals(&h);
 	if (r == 0)
-		r = holder_start(&h.holder, &w->lock);
+		r = holder_start(&h.holder, &w->lock, instant_now());
 	if (r == -EINVAL) {
 		fprintf(stderr, "locker: --node: '%.128s' is no list of HOST:PORT\n",
 			w->lock.nodes);
 		return STATUS_RUN_USAGE;
 	}
-	if (r < 0) {
-		say(&h, "not acquired", strerror(-r));
-		write_unsaid(&h);
-		return STATUS_NOT_ACQUIRED;
-	}
+	if (r < 0)
+		return fail_to_start(&h, r);
 	int status = serve(&h);
 	holder_end(&h.holder);
 	write_unsaid(&h);

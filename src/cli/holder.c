@@ -241,10 +241,10 @@ static enum locker_outcome make_lock(struct holder *h)
 	return LOCKER_OK;
 }
 
-int holder_start(struct holder *h, const struct holder_options *options)
+int holder_start(struct holder *h, const struct holder_options *options, struct instant begun)
 {
 	*h = (struct holder){.options = *options,
-		.begun = instant_now(),
+		.begun = begun,
 		.news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 	if (h->news_fd < 0)
 		return -errno;

@@ -12,6 +12,7 @@ import sys
 import termios
 
 from harness import LOCKER_CLI, ClusterCase, eventually, main
+from test_lines import waiters_of
 
 CTRL_C, CTRL_Z = "\x03", "\x1a"
 SHELL = "bash --norc --noprofile --noediting -i"
@@ -144,6 +145,22 @@ class Jobs(ClusterCase):
         terminal = self.terminal()
         terminal.type(f"set -b; {self.locked(ECHO)} &\n", "Stopped")
         terminal.type("fg\n", "sys.stdin")
+        terminal.type("one\n", "got one")
+        self.assert_ctrl_c_ends_it(terminal)
+
+    def test_ctrl_z_while_it_waits(self) -> None:
+        """Danger: the job that is stopped gets the lock, and all others wait for its lease."""
+        terminal = self.terminal()
+        line = self.locked(ECHO).replace(self.cluster.addresses(), self.cluster[1].address)
+        with self.cluster[1].client() as client:
+            self.granted(client.cmd("LOCK", self.key, "first", 50000))
+            terminal.type(line.replace("--ttl", "--wait 2m --ttl") + "\n", "")
+            eventually(lambda: waiters_of(client) == 1, "it waits")
+            terminal.type(CTRL_Z, "Stopped")
+            eventually(lambda: waiters_of(client) == 0, "it has left the line")
+            terminal.type("fg\n", "sys.stdin")
+            eventually(lambda: waiters_of(client) == 1, "it waits again")
+            client.cmd("RELEASE", self.key, "first")
         terminal.type("one\n", "got one")
         self.assert_ctrl_c_ends_it(terminal)
 
