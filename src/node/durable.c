@@ -20,10 +20,12 @@ uint64_t node_wall_n(void)
 	return now < BALLOT_MAX ? now : BALLOT_MAX;
 }
 
+/* How it may start again depends on who the members were and are. */
 static void log_removed(const struct node *n)
 {
-	log_error("cannot write %s: it was removed or replaced. Restart this node without that "
-		  "file and without --new-cluster, or it may grant its locks a second time",
+	log_error("cannot write %s: it was removed or replaced. Take --new-cluster out of the "
+		  "options now. Before a restart read \"The state file\" in the manual: the node "
+		  "may need a new --id, or locks may be granted twice",
 		n->file.path);
 }
 

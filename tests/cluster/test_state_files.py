@@ -271,7 +271,7 @@ class Foreign(Case):
 class Removed(TestCase):
     """Danger: the log promises that the next start waits. With --new-cluster still in the options it votes at once."""
 
-    ADVICE = "it was removed or replaced. Restart this node without that file and without --new-cluster"
+    ADVICE = 'replaced. Take --new-cluster out of the options now. Before a restart read "The state file"'
 
     def setUp(self) -> None:
         cluster = Cluster(1, **PATIENT)
