@@ -74,8 +74,9 @@ static enum census_result fail(struct census *c, unsigned i, const char *why, st
 	ret->lasts = reply_is_error(&c->reply, "NOPERM ");
 	(void)snprintf(ret->text, sizeof ret->text, "cannot compare the locks of master %u: %.*s",
 		c->masters[i].id, (int)said.len, (const char *)said.p);
+	bool denied = ret->lasts && c->pages == 0;
 	census_end(c);
-	return CENSUS_FAILED;
+	return denied ? CENSUS_DENIED : CENSUS_FAILED;
 }
 
 /* Returns why the page does not count, or NULL. */

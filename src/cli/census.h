@@ -31,11 +31,12 @@ enum census_result {
 	CENSUS_BUSY,     /* call again at once */
 	CENSUS_BARE,     /* a lock is on a bare majority: call again later */
 	CENSUS_FAILED,   /* it is over, without a result */
+	CENSUS_DENIED,   /* the same, for the user may not list the locks */
 	CENSUS_COMPLETE, /* each lock that a majority has listed has a copy to spare, or is over */
 };
 
 /* Asks each master of @cluster one question. Unless the census is complete, it writes the reason
- * to @cluster->text. @cluster->lasts: the user lacks a right. */
+ * to @cluster->text. */
 enum census_result census_step(
 	struct census *c, const struct options *o, struct readiness *cluster);
 /* Frees everything. The next step begins anew. */

@@ -72,7 +72,7 @@ static enum status compare_locks(struct check *c)
 
 	while ((result = census_step(&c->census, c->options, &c->found)) == CENSUS_BUSY)
 		show_progress(c, STATUS_UNSURE);
-	c->denied = c->found.lasts;
+	c->denied = result == CENSUS_DENIED;
 	return result == CENSUS_COMPLETE || !takes_census(c) ? STATUS_DONE : STATUS_UNSURE;
 }
 
@@ -103,7 +103,7 @@ static const char *evidence(const struct check *c)
 		       "release cannot report missing locks that came since";
 	if (c->denied)
 		return "none reports missing locks; their locks were not compared, for this user "
-		       "may not read all keys";
+		       "may not list all keys";
 	if (c->quick)
 		return "none reports missing locks";
 	return "none reports missing locks; each lock that a majority listed has a copy to spare";
