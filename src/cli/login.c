@@ -8,6 +8,8 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "pipe_copy.h"
+
 enum { SECRET_MAX_BYTES = 512, NODE_MAX_BYTES = 256 };
 
 static struct {
@@ -72,6 +74,32 @@ static void take_variable(const char *text)
 	login.security.user = login.secret;
 }
 
+static bool is_one_file(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	return a && b && stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev &&
+	       x.st_ino == y.st_ino;
+}
+
+/* One pipe for certificate and key is left to the library, which refuses it. */
+static int copy_pipes(struct locker_security *s, char *why, size_t why_bytes)
+{
+	static struct pipe_copy copies[3];
+	const char **paths[] = {&s->cacert, &s->cert, &s->key};
+	size_t n = is_one_file(s->cert, s->key) ? 1 : 3;
+
+	for (size_t i = 0; i < n; i++) {
+		const char *reason = pipe_copy_take(&copies[i], paths[i]);
+
+		if (reason) {
+			(void)snprintf(why, why_bytes, "cannot read %s: %s", *paths[i], reason);
+			return -1;
+		}
+	}
+	return 0;
+}
+
 static int settle_tls(char *why, size_t why_bytes)
 {
 	struct locker_security *s = &login.security;
@@ -89,7 +117,7 @@ static int settle_tls(char *why, size_t why_bytes)
 	}
 	if (!s->insecure && !s->cacert && variable && *variable)
 		s->cacert = variable;
-	return 0;
+	return copy_pipes(s, why, why_bytes);
 }
 
 /* Without its end. False: there is none, or it is too long. */

@@ -1,5 +1,6 @@
 /* One lock on a line of words: take WAIT-MS, release, valid, token, node, events. One line of
- * answer each. usage: [LOCKER_CACERT=FILE] lock_shell NODES KEY TTL-MS [extend] */
+ * answer each.
+ * usage: [LOCKER_CACERT=FILE [TLS_CERT=FILE TLS_KEY=FILE]] lock_shell NODES KEY TTL-MS [extend] */
 #include <locker/locker.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -48,7 +49,9 @@ int main(int argc, char **argv)
 {
 	struct locker_client_options options = {.client_name = "shell"};
 	struct locker_lock_options wish = {.on_event = on_event};
-	const struct locker_security security = {.cacert = getenv("LOCKER_CACERT")};
+	const struct locker_security security = {.cacert = getenv("LOCKER_CACERT"),
+		.cert = getenv("TLS_CERT"),
+		.key = getenv("TLS_KEY")};
 	struct locker_client *client;
 	struct locker_lock *lock;
 	char line[128];

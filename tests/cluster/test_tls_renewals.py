@@ -8,6 +8,8 @@ import subprocess
 
 from certs import FAR_AHEAD, Certs
 from harness import LOCKER_CLI, LOCKERD, eventually, main, put_away
+from shells import Shell
+from test_library import PROGRAMS
 from test_tls_clients import OWN_HOST, TlsCase
 
 
@@ -47,6 +49,14 @@ class Renewals(TlsCase):
         self.assertEqual(run.stdout.readline(), "held\n")
         return run
 
+    def hold_by_library(self, cacert: str = "ca.crt", key: str = "ci.key") -> Shell:
+        """The program locker hands the library no pipe, but a copy."""
+        variables = {"LOCKER_CACERT": self.certs(cacert), "TLS_CERT": self.certs("ci.crt"), "TLS_KEY": self.certs(key)}
+        shell = Shell(self, [os.path.join(PROGRAMS, "lock_shell"), self.node.tls_address, "other", "20000"],
+                      env={**os.environ, **variables})
+        self.assertEqual(shell.ask("take 0"), "OK")
+        return shell
+
     def assertReconnects(self, run: subprocess.Popen[str]) -> None:
         with self.node.client() as admin:
             own = admin.cmd("CLIENT", "ID")
@@ -58,6 +68,8 @@ class Renewals(TlsCase):
     def pipe(self, name: str) -> str:
         """Gives the content of that file once."""
         path = self.certs(name + ".pipe")
+        while os.path.exists(path):
+            path += "+"
         os.mkfifo(path)
         self.addCleanup(put_away, subprocess.Popen(["cp", self.certs(name), path]))
         return path
@@ -178,8 +190,26 @@ class Renewals(TlsCase):
     def test_a_pipe_is_not_opened_twice(self) -> None:
         self.start_asking()
         run = self.hold(key=self.pipe("ci.key"))
+        shell = self.hold_by_library(key=self.pipe("ci.key"))
         self.certs.join("ca.crt", self.certs("ca.crt"))
         self.assertReconnects(run)
+        self.assertEqual(shell.ask("release"), "OK")
+
+    def test_pipes_serve_all_clients_of_one_program(self) -> None:
+        """`top` and `nodes check` have one for each address, `elect` for each term, and `run` a new one after Ctrl-Z."""
+        cluster = self.cluster(3, threads=1, tls_clients="require", tls_cacert=self.certs("ca.crt"))
+        self.node = cluster[1]
+        nodes = ",".join(node.tls_address for node in cluster.nodes)
+        check = self.spawn("--node", nodes, "nodes", "check", "--wait", "25s",
+                           cacert=self.pipe("ca.crt"), cert=self.pipe("ci.crt"), key=self.pipe("ci.key"))
+        self.assertIn("may stop", check.communicate(timeout=30)[0])
+
+    def test_a_pipe_that_is_empty_or_too_long_is_named(self) -> None:
+        self.start()
+        for size, reason in (0, "it is empty"), (17 << 20, "it has more than 16 MiB"):
+            pathlib.Path(self.certs("bad")).write_bytes(b"x" * size)
+            path = self.pipe("bad")
+            self.assertIn(f"{path}: {reason}", self.complaint(cacert=path))
 
     def test_one_pipe_for_certificate_and_key_is_refused(self) -> None:
         self.start()
@@ -190,10 +220,12 @@ class Renewals(TlsCase):
         self.start_asking()
         other = Certs(self, "--client", "ci")
         run = self.hold(cacert=self.pipe("ca.crt"))
+        shell = self.hold_by_library(cacert=self.pipe("ca.crt"))
         self.install("ci", other)
         self.certs.join("clients.crt", other("ca.crt"))
         self.reload()
         self.assertReconnects(run)
+        self.assertEqual(shell.ask("release"), "OK")
 
     def test_a_ca_that_is_no_root_is_called_so(self) -> None:
         sub = self.certs.intermediate(self, "sub", "--node", OWN_HOST, "--peer", "1.prod")
