@@ -443,7 +443,7 @@ class Crowds(Strangers):
         cluster = self.cluster()
         node = cluster[1]
         crowd = [self.half_open(node, "127.0.0.9") for _ in range(PLACES + 100)]
-        with node.by_tls() as client:
+        with node.by_tls(timeout=4) as client:  # after 5 s they are closed anyway
             self.assertEqual(client.cmd("PING"), b"PONG")
         # The port has several queues, served in turn, so it need not have waited for all of the crowd.
         eventually(lambda: node.info("tls_handshakes_dropped") > 100, "the others give way as well")
