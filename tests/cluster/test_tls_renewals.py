@@ -196,7 +196,7 @@ class Renewals(TlsCase):
         self.assertEqual(shell.ask("release"), "OK")
 
     def test_pipes_serve_all_clients_of_one_program(self) -> None:
-        """`top` and `nodes check` have one for each address, `elect` for each term, and `run` a new one after Ctrl-Z."""
+        """`nodes check` has one for each address, `elect` for each term, and `run` a new one after Ctrl-Z."""
         cluster = self.cluster(3, threads=1, tls_clients="require", tls_cacert=self.certs("ca.crt"))
         self.node = cluster[1]
         nodes = ",".join(node.tls_address for node in cluster.nodes)
