@@ -192,9 +192,10 @@ struct request {
 	request_fn done;               /* NULL: nobody cares */
 	news_fn news;                  /* VERB_OBSERVE */
 	void *context;
-	struct node *node;     /* VERB_PING, VERB_REACH: whom it is for; else NULL */
-	struct raw *raw;       /* VERB_RAW; it belongs to the request */
-	struct request *hedge; /* its copy at another node; NULL: none is under way */
+	struct node *node;             /* VERB_PING, VERB_REACH: whom it is for; else NULL */
+	struct raw *raw;               /* VERB_RAW; it belongs to the request */
+	struct request *hedge;         /* its copy at another node; NULL: none is under way */
+	const struct node *half_tried; /* the port of its thread there has just been silent */
 	struct instant sent_at;
 	uint64_t name;       /* standing: the node's number for it, or the hash of the key */
 	int64_t end_ns;      /* of all tries */

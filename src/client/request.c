@@ -195,7 +195,10 @@ static int64_t patience_ns(const struct request *r, const struct locker_client *
 
 	for (size_t round = r->losses / client_count_hosts(c); round > 0 && ns < most_ns; round--)
 		ns = ns < most_ns / PATIENCE_GROWTH ? ns * PATIENCE_GROWTH : most_ns;
-	return r->conn->direct ? ns / 4 * 3 : ns;
+	if (r->conn->direct)
+		return ns / 4 * 3;
+	/* A lease has no time for two whole tries at a node that hangs. */
+	return r->half_tried == &c->nodes[r->conn->node] ? ns / 4 : ns;
 }
 
 int request_encode(struct request *r, struct locker_client *c, struct buf *out)
@@ -212,6 +215,7 @@ int request_encode(struct request *r, struct locker_client *c, struct buf *out)
 	r->on_wire = true;
 	r->attempts++;
 	int64_t due_ns = later(c->now_ns, later(wait_left(r, c), patience_ns(r, c)));
+	r->half_tried = NULL;
 	timer_set(&c->timers, &r->timer, due_ns < r->end_ns ? due_ns : r->end_ns);
 	return 0;
 }

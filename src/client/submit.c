@@ -35,6 +35,8 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 
 	if (was_sent && (conn->lane == LANE_KEEP || conn->lane == LANE_REPEAT))
 		put_slow_key_last(&conn->sent);
+	if (was_sent && conn->lane == LANE_KEEP && conn->direct && c->n_nodes > 1)
+		r->half_tried = &c->nodes[conn->node];
 	if (over) {
 		(void)snprintf(
 			why, sizeof why, "%.64s: no answer in time", c->nodes[conn->node].address);

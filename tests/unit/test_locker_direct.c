@@ -275,6 +275,33 @@ static void test_direct_that_is_silent_loses_no_lock(void **state)
 	locker_lock_free(lock);
 }
 
+/* Danger: one node hangs, and each of its leaders is told to wind down. */
+static void test_direct_extension_leaves_a_hung_node_before_the_risk(void **state)
+{
+	struct locker_lock_options options = {
+		.key = locker_text(OF_SECOND), .ttl_ms = 3000, .extend = true};
+	struct locker_lock *lock;
+
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	for (int i = 0; i < 3; i++) { /* until the direct connection is up */
+		world_answer(&world, world_expect_start(&world, 0, ""), GRANT("7", "3000"));
+		world_settle(&world);
+		world_pass(&world, 1000);
+	}
+	(void)world_expect_start(&world, 1, "EXTEND");
+	world_pass(&world, 563);
+	(void)world_expect_start(&world, 0, "EXTEND");
+	world_pass(&world, 188);
+	const struct fake_command *at_the_next = world_expect_start(&world, 1, "EXTEND");
+	world_pass(&world, 700); /* which has the whole patience again */
+	world_expect_nothing(&world);
+	world_answer(&world, at_the_next, GRANT("7", "3000"));
+	world_settle(&world);
+	assert_int_equal(locker_lock_remaining_ms(lock), 3000 - 700);
+	locker_lock_free(lock);
+}
+
 /* Sent twice it might do harm, and for once its answer would not be waited for as long. */
 static void test_direct_not_what_cannot_be_repeated(void **state)
 {
@@ -315,6 +342,7 @@ int main(void)
 		TEST(test_direct_that_is_silent_loses_no_lock),
 		TEST(test_direct_not_what_cannot_be_repeated),
 		TEST(test_direct_and_no_quorum),
+		TEST(test_direct_extension_leaves_a_hung_node_before_the_risk),
 	};
 	return cmocka_run_group_tests_name("locker_direct", tests, NULL, NULL);
 }
