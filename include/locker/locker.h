@@ -532,7 +532,9 @@ LOCKER_API enum locker_outcome locker_election_new(struct locker_client *client,
 LOCKER_API void locker_election_free(struct locker_election *election);
 
 /* Stand until elected or resigned, over all failures. Waits for nothing, so it may be called inside
- * the callback. LOCKER_USAGE: it does so, leads, or is about to resign. */
+ * the callback. LOCKER_USAGE: it does so, or leads. No event tells of a refusal that lasts, as of a
+ * ttl_ms above the cluster's --max-lease: `locker lock` with that key and lease shows the reason.
+ */
 LOCKER_API enum locker_outcome locker_election_campaign(struct locker_election *election);
 
 /* Stop leading or campaigning. From the call on locker_election_valid() is false; that is sent to

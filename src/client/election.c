@@ -122,6 +122,10 @@ static void election_taken(
 static void election_released(
 	struct locker_client *c, struct hearer *self, const struct locker_reply *reply)
 {
+	struct locker_election *e = container_of(self, struct locker_election, released);
+
+	if (e->campaigning)
+		timer_set(&c->timers, &e->retry, c->now_ns);
 }
 
 enum locker_outcome locker_election_campaign(struct locker_election *election)

@@ -91,6 +91,16 @@ static void test_election_campaign_and_resign(void **state)
 	assert_told(1, 0, 0, 0);
 }
 
+static void test_election_stands_again_as_soon_as_its_term_is_given_back(void **state)
+{
+	assert_int_equal(locker_election_campaign(election), LOCKER_OK);
+	elect();
+	assert_int_equal(locker_election_resign(election), LOCKER_OK);
+	assert_int_equal(locker_election_campaign(election), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 0, "RELEASE k me:"), RELEASED);
+	elect();
+}
+
 static struct client_clock usual_clock;
 
 /* A callback has its turn and takes the mutex. Another thread gets it first, after the lease. */
@@ -480,6 +490,7 @@ int main(void)
 		TEST(test_election_followed_at_a_node_with_an_earlier_term),
 		TEST(test_election_is_followed_again_after_a_late_answer),
 		TEST(test_election_misuse),
+		TEST(test_election_stands_again_as_soon_as_its_term_is_given_back),
 	};
 	return cmocka_run_group_tests_name("locker_election", tests, NULL, NULL);
 }
