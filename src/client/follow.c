@@ -86,30 +86,36 @@ static void is_free(struct follower *f)
 		set_state(f, LOCKER_NONE, (struct bytes){0});
 }
 
-static void node_is_silent(struct follower *f)
+/* A node that has had a copy is learning. One that has none from the start may never get one, and
+ * what the node before has told grows old meanwhile. */
+static void node_is_silent(struct follower *f, bool from_the_start)
 {
 	struct locker_reply trouble;
+	size_t hosts = client_count_hosts(f->client);
+	bool knows = f->state == LOCKER_OK || f->state == LOCKER_NONE;
 
 	f->node = SILENT;
-	look_in(f, SILENCE_MS);
+	f->silent_nodes++;
+	look_in(f, from_the_start && knows && f->silent_nodes < hosts ? PAUSE_MS : SILENCE_MS);
 	reply_usage(&trouble, LOCKER_NOTREADY, "no node has a copy to tell from");
-	if (++f->silent_nodes > client_count_hosts(f->client))
+	if (f->silent_nodes > hosts)
 		report_trouble(f, &trouble);
 }
 
 static void key_reported(struct locker_client *c, struct request *r, const struct news *news)
 {
 	struct follower *f = r->context;
+	bool is_first = f->told_attempt != r->attempts;
 
+	f->told_attempt = r->attempts;
 	/* It says so again to each newcomer of this connection. */
-	if (news->state == NEWS_LOST && f->node == SILENT && f->silent_attempt == r->attempts)
+	if (news->state == NEWS_LOST && f->node == SILENT && !is_first)
 		return;
 	f->node = IN_TOUCH;
 	f->refused_ms = REFUSED_MIN_MS;
 	look_later(f);
 	if (news->state == NEWS_LOST) {
-		f->silent_attempt = r->attempts;
-		node_is_silent(f);
+		node_is_silent(f, is_first);
 		return;
 	}
 	f->in_trouble = false;
@@ -176,7 +182,7 @@ static void watch_over(struct locker_client *c, struct request *r, const struct 
 	bool refused = reply->outcome == LOCKER_REFUSED;
 
 	f->watch = NULL;
-	f->silent_attempt = 0;
+	f->told_attempt = 0;
 	if (refused && f->state != LOCKER_REFUSED)
 		set_state(f, LOCKER_REFUSED, (struct bytes){0});
 	report_trouble(f, reply);

@@ -21,9 +21,9 @@ struct follower {
 	bool overtaken; /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
-	size_t silent_nodes;     /* that have said, one after another, that they have no copy */
-	unsigned silent_attempt; /* of watch, when the last of them did; 0: none */
-	int64_t refused_ms;      /* the pause after the next refusal */
+	size_t silent_nodes;   /* that have said, one after another, that they have no copy */
+	unsigned told_attempt; /* of watch, when the last news came; 0: none */
+	int64_t refused_ms;    /* the pause after the next refusal */
 	struct timer look;
 	enum locker_outcome state; /* LOCKER_OK: held, LOCKER_NONE; else why it is not known */
 	uint64_t token;            /* of the latest holder that was reported */

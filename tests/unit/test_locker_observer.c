@@ -188,6 +188,25 @@ static void test_observer_says_that_no_node_has_a_copy(void **state)
 	assert_seen(2, LOCKER_OK, "you");
 }
 
+/* The next node may be no member. Danger: the holder of before is shown for five seconds more. */
+static void test_observer_does_not_stay_at_a_next_node_without_a_copy(void **state)
+{
+	static const char lost[] = NEWS("$4\r\nlost\r\n_\r\n_\r\n");
+
+	world_answer(&world, follow(0, GRANTED("you", "9")), lost);
+	world_settle(&world);
+	world_pass(&world, 1000); /* one that has had a copy gets time to learn */
+	world_expect_nothing(&world);
+	fake_hang_up(&world.nodes[0]);
+	follow(1, GRANTED("you", "9"));
+	fake_hang_up(&world.nodes[1]);
+	follow(0, lost);
+	world_pass(&world, 250);
+	follow(1, lost);
+	world_pass(&world, 1000); /* all have been tried */
+	world_expect_nothing(&world);
+}
+
 /* Each newcomer makes the node say it again, to all that follow the key. */
 static void test_observer_counts_a_node_without_a_copy_once(void **state)
 {
@@ -310,6 +329,7 @@ int main(void)
 		WORLD(test_observer_freed_in_its_own_callback),
 		WORLD(test_observer_goes_back_to_no_value_that_was_written_over),
 		WORLD(test_observer_misuse),
+		WORLD(test_observer_does_not_stay_at_a_next_node_without_a_copy),
 	};
 	return cmocka_run_group_tests_name("locker_observer", tests, NULL, NULL);
 }
