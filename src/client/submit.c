@@ -3,6 +3,8 @@
 
 #include "client/raw.h"
 
+enum { HEAD_START_MS = 25 }; /* with less, a node is not slow for answering after a hedge */
+
 static struct bytes key_at(const struct list *link)
 {
 	const struct request *r = container_of(link, struct request, link);
@@ -186,6 +188,18 @@ struct request *request_raw(
 	return submit(c, &like);
 }
 
+/* @r stays on its connection, and its own answer is dropped. */
+static void finish_early(struct locker_client *c, struct request *r, struct locker_reply *reply)
+{
+	request_fn done = r->done;
+
+	r->done = NULL;
+	r->unwanted = true;
+	reply->attempts = r->attempts;
+	if (done)
+		done(c, r, reply);
+}
+
 static void hedge_done(
 	struct locker_client *c, struct request *hedge, const struct locker_reply *reply)
 {
@@ -197,6 +211,14 @@ static void hedge_done(
 	r->attempts += hedge->attempts;
 	if (!outcome_is_clear(reply->outcome))
 		return;
+	/* The hedge of another lock may have moved it to a good node meanwhile. */
+	int64_t head_start_ns = hedge->sent_at.boot_ns - r->sent_at.boot_ns;
+	r->sent_at = hedge->sent_at;
+	reply_copy(&copy, reply);
+	if (overtaken && head_start_ns < HEAD_START_MS * NS_PER_MS) {
+		finish_early(c, r, &copy);
+		return;
+	}
 	if (overtaken)
 		put_slow_key_last(&overtaken->sent);
 	request_take_off(r);
@@ -204,8 +226,6 @@ static void hedge_done(
 		conn_leave_node(overtaken); /* also if it goes to one thread only */
 		conn_time_out(overtaken);
 	}
-	r->sent_at = hedge->sent_at;
-	reply_copy(&copy, reply);
 	request_finish(c, r, &copy);
 }
 

@@ -117,6 +117,34 @@ static void client_moves_to_the_node_that_has_answered_first(void **state)
 	(void)world_expect_start(&world, 1, "RELEASE other");
 }
 
+/* The first answer of the second node brings all extensions there. Danger: each further answer
+ * drives them on, and back to the node that hangs. */
+static void later_answers_of_the_second_node_do_not_blame_it(void **state)
+{
+	struct locker_lock *other = take("other");
+	struct heard of_other = {0};
+
+	pass(TTL_MS / 3);
+	(void)extend();
+	pass(10);
+	assert_int_equal(locker_extend_async(other, TTL_MS, heard_fn, &of_other), LOCKER_OK);
+	(void)world_expect_start(&world, 0, "EXTEND other");
+	pass(TTL_MS / 3 - 10);
+	const struct fake_command *first = world_expect_start(&world, 1, "EXTEND k");
+	pass(10);
+	const struct fake_command *second = world_expect_start(&world, 1, "EXTEND other");
+	pass(100);
+	answer(first, granted);
+	const struct fake_command *moved = world_expect_start(&world, 1, "EXTEND other");
+	answer(second, granted);
+	assert_int_equal(locker_lock_remaining_ms(other), 2999 - 100);
+	submit(LOCKER_RELEASE, "third");
+	assert_int_equal(world_expect_start(&world, 1, "RELEASE third")->fd, moved->fd);
+	answer(moved, granted);
+	assert_int_equal(of_other.calls, 1);
+	locker_lock_free(other);
+}
+
 static void refusal_of_the_second_node_leaves_the_first_its_time(void **state)
 {
 	struct both asked = extend_at_both_nodes();
@@ -324,6 +352,7 @@ int main(void)
 		TEST(client_that_ends_stays_at_a_node_that_answers),
 		TEST(busy_release_is_repeated_at_the_same_node),
 		TEST(busy_release_of_a_freed_lock_is_repeated_three_times),
+		TEST(later_answers_of_the_second_node_do_not_blame_it),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
