@@ -166,7 +166,7 @@ enum lane {
 /* ---- requests ---- */
 
 enum { PATIENCE_GROWTH = 4 }; /* after a round in which no node was quick enough */
-/* Of the RELEASE of a lock, which its program cannot repeat. They need no pause: a node says BUSY
+/* Of what gives a lock up, which its program cannot repeat. They need no pause: a node says BUSY
  * when its own repetitions have used up the time. */
 enum { BUSY_REPEATS = 3 };
 
@@ -197,10 +197,11 @@ struct request {
 	struct request *hedge;         /* its copy at another node; NULL: none is under way */
 	const struct node *half_tried; /* the port of its thread there has just been silent */
 	struct instant sent_at;
-	uint64_t name;       /* standing: the node's number for it, or the hash of the key */
-	int64_t end_ns;      /* of all tries */
-	int64_t wait_end_ns; /* of the wait that the command asks for */
-	int64_t answer_ns;   /* patience with one node */
+	uint64_t name;        /* standing: the node's number for it, or the hash of the key */
+	int64_t end_ns;       /* of all tries */
+	int64_t wait_end_ns;  /* of the wait that the command asks for */
+	int64_t lease_end_ns; /* VERB_SHORTEN */
+	int64_t answer_ns;    /* patience with one node */
 	unsigned attempts, refusals;
 	unsigned busy_repeats;       /* that are left */
 	unsigned losses;             /* tries without an answer, since it last stood */
@@ -245,9 +246,10 @@ struct request *request_probe(struct conn *conn, enum locker_verb verb, request_
 void request_hedge(struct locker_client *c, struct request *r);
 /* In the background. No memory for that is no error: leases end by themselves. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token);
-/* The same, and the lease ends after @ttl_ms, however long it was. Only for a value that no other
- * grant has: one that comes late would end the lease of that. */
-void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t ttl_ms);
+/* The same, and the lease ends at @lease_end_ns, however long it was. Only for a value that no
+ * other grant has: one that comes late would end the lease of that. */
+void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t lease_end_ns,
+	int64_t answer_ns);
 void request_to_background(struct locker_client *c, struct request *r);
 /* Nobody waits for it any more: leave the line or the node. @r->done is called all the same, now or
  * later. */

@@ -156,8 +156,7 @@ static void leave(struct locker_lock *l)
 	bool value_is_unique = !l->value_is_given && !l->updated && !l->next;
 
 	if (value_is_unique && l->until_ns > end_ns)
-		request_shorten(l->client, &command,
-			(end_ns - l->client->now_ns + NS_PER_MS - 1) / NS_PER_MS);
+		request_shorten(l->client, &command, end_ns, l->patience_ns);
 }
 
 static void orphan(struct locker_lock *l)
@@ -170,7 +169,8 @@ static void orphan(struct locker_lock *l)
 	bool leave = r->command.verb != LOCKER_LOCK && is_left(l);
 	r->done = r->command.verb == LOCKER_RELEASE || leave ? NULL : orphan_done;
 	r->context = l->value_is_given ? NULL : r;
-	r->unwanted |= r->command.verb == LOCKER_EXTEND && !leave; /* the release waits for it */
+	/* The release waits for it, and a repetition would undo leave(). */
+	r->unwanted |= r->command.verb == LOCKER_EXTEND;
 	request_to_background(l->client, r);
 	if (r->command.wait_ms > 0)
 		request_cancel(l->client, r);

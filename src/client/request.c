@@ -103,7 +103,7 @@ static int64_t ms_left(const struct request *r, const struct locker_client *c)
 }
 
 /* EXTEND never ends a lease earlier. */
-static int encode_shorten(const struct locker_command *k, struct buf *out)
+static int encode_shorten(const struct locker_command *k, int64_t left_ns, struct buf *out)
 {
 	struct words w = {0};
 
@@ -113,7 +113,7 @@ static int encode_shorten(const struct locker_command *k, struct buf *out)
 	add_text(&w, "IFEQ");
 	add_bytes(&w, k->value);
 	add_text(&w, "PX");
-	add_number(&w, k->ttl_ms);
+	add_number(&w, left_ns > 0 ? (left_ns + NS_PER_MS - 1) / NS_PER_MS : 1);
 	return resp_command(out, w.n, w.at);
 }
 
@@ -138,7 +138,7 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 	if (k->verb == VERB_RAW)
 		return raw_encode(r->raw, ms_left(r, c), out);
 	if (k->verb == VERB_SHORTEN)
-		return encode_shorten(k, out);
+		return encode_shorten(k, r->lease_end_ns - c->now_ns, out);
 	add_text(&w, verbs[k->verb]);
 	if (verb_has_key(k->verb) && !r->node)
 		add_bytes(&w, k->key);

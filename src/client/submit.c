@@ -244,14 +244,10 @@ void request_hedge(struct locker_client *c, struct request *r)
 	r->unsure |= r->hedge != NULL;
 }
 
-static void submit_in_background(
-	struct locker_client *c, const struct locker_command *command, bool is_hedge)
+static void submit_in_background(struct locker_client *c, struct request like)
 {
-	struct request like = {.command = *command,
-		.is_hedge = is_hedge,
-		.busy_repeats = command->verb == LOCKER_RELEASE ? BUSY_REPEATS : 0,
-		.answer_ns = c->answer_ns,
-		.end_ns = later(c->now_ns, c->call_ns)};
+	like.busy_repeats = BUSY_REPEATS;
+	like.end_ns = later(c->now_ns, c->call_ns);
 	struct request *r = submit(c, &like);
 
 	if (r)
@@ -263,7 +259,7 @@ void request_release(struct locker_client *c, const struct locker_command *of, u
 	struct locker_command release = {
 		.verb = LOCKER_RELEASE, .key = of->key, .value = of->value, .token = token};
 
-	submit_in_background(c, &release, false);
+	submit_in_background(c, (struct request){.command = release, .answer_ns = c->answer_ns});
 }
 
 static bool has_key(const struct list *requests, struct locker_bytes key)
@@ -285,15 +281,20 @@ static bool hedge_is_under_way(const struct locker_client *c, struct locker_byte
 	return false;
 }
 
-void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t ttl_ms)
+void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t lease_end_ns,
+	int64_t answer_ns)
 {
-	struct locker_command shorten = {
-		.verb = VERB_SHORTEN, .key = of->key, .value = of->value, .ttl_ms = ttl_ms};
+	struct request like = {
+		.command = {.verb = VERB_SHORTEN, .key = of->key, .value = of->value},
+		.lease_end_ns = lease_end_ns,
+		.answer_ns = answer_ns};
 
-	submit_in_background(c, &shorten, false);
+	submit_in_background(c, like);
 	/* The copy of an extension may be under way, and make the lease long again. */
+	like.is_hedge = true;
+	like.answer_ns = c->answer_ns; /* as that copy has */
 	if (hedge_is_under_way(c, of->key))
-		submit_in_background(c, &shorten, true);
+		submit_in_background(c, like);
 }
 
 void request_to_background(struct locker_client *c, struct request *r)

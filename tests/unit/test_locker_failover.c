@@ -191,6 +191,41 @@ static void least_time_of_another_lock_is_set_once(void **state)
 	locker_lock_free(other);
 }
 
+static const struct fake_command *give_up_early(size_t node)
+{
+	locker_lock_hold_at_least(lock, 1000);
+	locker_lock_free(lock);
+	lock = NULL;
+	return world_expect_start(&world, node, "SET k");
+}
+
+static void least_time_is_not_undone_by_a_repeated_extension(void **state)
+{
+	submit(LOCKER_EXTEND, "other");
+	const struct fake_command *first = world_expect_start(&world, 0, "EXTEND other");
+	const struct fake_command *second = extend();
+	answer(first, "-UNKNOWN x\r\n");
+	answer(world_expect_start(&world, 1, "EXTEND other"), granted);
+	answer(give_up_early(1), "+OK\r\n");
+	answer(second, "-UNKNOWN x\r\n");
+	world_expect_nothing(&world);
+}
+
+static void least_time_is_set_again_after_busy(void **state)
+{
+	answer(give_up_early(0), "-BUSY try again\r\n");
+	(void)world_expect_start(&world, 0, "SET k");
+}
+
+static void least_time_runs_on_while_a_node_hangs(void **state)
+{
+	assert_string_equal(strrchr(give_up_early(0)->text, ' '), " 1000");
+	pass(TTL_MS / 4);
+	assert_string_equal(strrchr(world_expect_start(&world, 1, "SET k")->text, ' '), " 250");
+	pass(TTL_MS / 4);
+	assert_string_equal(strrchr(world_expect_start(&world, 0, "SET k")->text, ' '), " 1");
+}
+
 static void lease_that_was_made_long_has_time_for_a_slow_node(void **state)
 {
 	answer(extend(), GRANT("7", "60000"));
@@ -353,6 +388,9 @@ int main(void)
 		TEST(busy_release_is_repeated_at_the_same_node),
 		TEST(busy_release_of_a_freed_lock_is_repeated_three_times),
 		TEST(later_answers_of_the_second_node_do_not_blame_it),
+		TEST(least_time_is_not_undone_by_a_repeated_extension),
+		TEST(least_time_is_set_again_after_busy),
+		TEST(least_time_runs_on_while_a_node_hangs),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
