@@ -69,6 +69,7 @@ struct collector {
 	uint64_t probe_round; /* the report that it was started for; 0: none is under way */
 	uint64_t probe_ms;
 	struct probe incoming_probe, last_probe;
+	struct probe late_probe; /* the last one that has ended, if its report had not waited */
 
 	struct locks_query *locks; /* a queue; only the first one may have been sent */
 	bool locks_sent;
@@ -211,7 +212,10 @@ static void finish_report(struct collector *c, bool complete)
 		c->last[i] = c->incoming[i];
 		c->incoming[i] = (struct decoded){0};
 	}
+	/* At a far node each probe is late. */
 	c->last_probe = c->incoming_probe;
+	if (!c->last_probe.done && c->probe_round != 0 && c->late_probe.granted)
+		c->last_probe = c->late_probe;
 	if (!c->last_probe.done && c->probe_round != 0)
 		c->last_probe.seconds = (double)(c->now_ms - c->probe_ms) / 1e3;
 }
@@ -244,8 +248,12 @@ static void take_topic(struct collector *c, struct query *q)
 
 static void take_probe(struct collector *c, const struct query *q)
 {
-	if (c->reports.running && q->round == c->reports.current)
-		c->incoming_probe = (struct probe){true, q->answered, q->seconds};
+	const struct probe probe = {true, q->answered, q->seconds};
+	bool in_time = c->reports.running && q->round == c->reports.current;
+
+	if (in_time)
+		c->incoming_probe = probe;
+	c->late_probe = in_time ? (struct probe){0} : probe;
 	c->probe_round = 0;
 }
 

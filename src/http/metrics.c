@@ -258,7 +258,8 @@ static void write_self(const struct report *r, struct buf *b)
 	put(b, "locker_ready %d\n", ready_write(r, &why));
 	buf_fini(&why);
 	head(b, "locker_probe_success", "gauge",
-		"1 if this node took a lock of its own and gave it back while it was asked.");
+		"1 if this node took a lock of its own and gave it back while it was asked; where "
+		"that takes over 0.5 s, the time before.");
 	put(b, "locker_probe_success %d\n", r->probe.done && r->probe.granted);
 	head(b, "locker_probe_duration_seconds", "gauge", "How long that took, or was waited for.");
 	put(b, "locker_probe_duration_seconds %.9g\n", r->probe.seconds);

@@ -302,6 +302,21 @@ class Start(TestCase):
             cluster.rule(links, {"delay": [0, 0]})
             await_ready(3, 200, "3 of 3 masters vote")
 
+    def test_the_probe_of_a_far_node_counts_although_it_takes_longer_than_a_scrape(self) -> None:
+        """Danger: the alert says that the node grants nothing, while its clients get their locks."""
+        with ProxiedCluster(3) as cluster:
+            give_http(cluster)
+            cluster.start()
+            cluster.rule([(3, 1), (3, 2)], {"delay": [280, 280]})
+
+            def probe() -> tuple[float, bool]:
+                metrics = scrape(cluster[3])
+                return metrics["locker_probe_success", ""], metrics["locker_probe_duration_seconds", ""] > 0.5
+
+            eventually(lambda: probe() == (1, True), "a slow success")
+            cluster.cut([(3, 1), (3, 2)], "drop")
+            eventually(lambda: probe()[0] == 0, "a failure")
+
     def test_metrics_and_programs_name_a_late_master(self) -> None:
         """Danger: all three masters look well, and two of them have no third to rely on."""
         with ProxiedCluster(3, threads=2, attempt_time=500) as cluster:
