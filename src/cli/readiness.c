@@ -148,7 +148,7 @@ static bool has_the_locks(const struct verdict *v, const struct told *master)
 		if (master->view.nodes[i].missed)
 			return obstacle(v,
 				"master %u may have missed messages of node %u: if that lasts, "
-				"their link is too slow",
+				"a link between them is too slow or down",
 				master->id, master->view.nodes[i].id);
 	}
 	if (master->comparing > 0)

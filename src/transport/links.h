@@ -29,12 +29,12 @@ bool peers_flushed(const struct shard *s);
 
 /* What this thread knows of a peer, for NODES and INFO. */
 struct peer_info {
-	bool linked;   /* some link of this thread to it is up */
-	bool reached;  /* so is the link that takes what this thread sends, whichever thread has it
-			*/
-	bool missed;   /* its link may have lost messages, and no comparison has begun for that */
-	bool late;     /* its link is up, but has long brought no frame in time */
-	uint8_t state; /* node_state() of its last frame; 0: down */
+	bool linked;  /* some link of this thread to it is up */
+	bool reached; /* so is the link that takes what this thread sends, whichever thread has it
+		       */
+	bool missed;  /* its link may have lost messages, and no comparison has begun for that */
+	bool late; /* its link is up, but has long brought no frame in time, or another is down */
+	uint8_t state;         /* node_state() of its last frame; 0: down */
 	uint16_t slots_voting; /* by its last frame, as the next two */
 	uint16_t slots_in_sync;
 	uint16_t links;                  /* links of this thread to it that are up */

@@ -560,6 +560,15 @@ bool peers_flushed(const struct shard *s)
 	return true;
 }
 
+/* The threads that would use it have no other way to that node. */
+static bool lacks_a_link(const struct peer *peer)
+{
+	for (unsigned i = 0; i < peer->links; i++)
+		if (!peer->route[i].up)
+			return true;
+	return false;
+}
+
 void peers_info(const struct shard *s, uint8_t node, struct peer_info *ret)
 {
 	const struct peer *peer = s->peers->peer[node];
@@ -570,8 +579,8 @@ void peers_info(const struct shard *s, uint8_t node, struct peer_info *ret)
 	*ret = peer->count;
 	ret->linked = peer->own != NULL && !peer->own->dropped;
 	ret->reached = peer->used != NULL;
-	ret->missed = ret->linked && missed_is_pending(s, peer);
-	ret->late = ret->linked && missed_peer_is_late(s, peer);
+	ret->missed = ret->linked && (missed_is_pending(s, peer) || lacks_a_link(peer));
+	ret->late = ret->linked && (missed_peer_is_late(s, peer) || lacks_a_link(peer));
 	ret->links = ret->linked;
 	ret->tls_links = ret->linked && peer->own->tls;
 	ret->state = state_now(s, peer);

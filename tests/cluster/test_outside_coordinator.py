@@ -4,10 +4,13 @@
 The danger: that master lacks these locks and does not know it, so `locker nodes check` lets another master stop.
 """
 import os
+import select
+import socket
 from unittest import mock
 
-from harness import free_address, main
-from test_nodes_check import DONE, NOT_NOW, Checking
+from harness import Cluster, background, eventually, free_address, main, node_rows
+from networks import split
+from test_nodes_check import DONE, NOT_NOW, Checking, relay
 from test_users import KIT, OPS, Guarded, digest
 
 
@@ -57,6 +60,26 @@ class MovedMaster(Checking, Guarded):
             self.says(NOT_NOW, "NOPERM", self.nodes.addresses(), "--wait", "1m")
         self.ask(1, "EXTEND")
         self.lock_outlives_the_next_stop()
+
+
+class HalfLinked(Checking):
+    def test_the_link_of_one_thread_is_missing(self) -> None:
+        """Node 4 finds master 3 behind a relay that passes on one connection. The other thread has no way there."""
+        address = free_address()
+        with Cluster(3, threads=2) as cluster, socket.create_server(split(address)) as listener:
+            def pass_one_on() -> None:
+                select.select([listener], [], [], 60)
+                with socket.create_connection(split(cluster[3].peer_address)) as third:
+                    relay(listener, third, b"", b"", 0)
+
+            background(pass_one_on)
+            outsider = cluster.add_node(start=False)
+            outsider.start(join=None, masters=cluster.masters(outsider).replace(cluster[3].peer_address, address))
+            with outsider.client() as client:
+                eventually(lambda: [(row[b"links"], row[b"late"]) for row in node_rows(client).values()][:3] ==
+                           [(2, 0), (2, 0), (1, 1)], "master 3 counts as late")
+            self.objects(cluster, "master 3 may have missed messages of node 4")
+            self.says(NOT_NOW, "locker:", cluster.addresses(), "--quick", "--wait", "2s")
 
 
 if __name__ == "__main__":
