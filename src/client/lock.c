@@ -283,11 +283,12 @@ static enum locker_outcome send_extend(struct locker_lock *l, int64_t ttl_ms, st
 	return outcome;
 }
 
-/* No extension goes out meanwhile, so it ends while there is still time for one. */
+/* No extension goes out meanwhile, so it ends while there is still time for one. None can follow
+ * an update that is unsettled, so its repetition has the whole lease. */
 static enum locker_outcome send_update(struct locker_lock *l, struct hearer *hearer)
 {
 	struct locker_command command = update_of(l);
-	int64_t timeout_ns = (l->until_ns - l->client->now_ns) / 2;
+	int64_t timeout_ns = (l->until_ns - l->client->now_ns) / (l->unsettled ? 1 : 2);
 
 	if (timeout_ns < NS_PER_MS)
 		timeout_ns = NS_PER_MS;

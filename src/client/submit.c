@@ -27,21 +27,54 @@ static void put_slow_key_last(struct list *sent)
 	}
 }
 
+/* @r stays on its connection, and its own answer is dropped. */
+static void finish_early(struct locker_client *c, struct request *r, struct locker_reply *reply)
+{
+	request_fn done = r->done;
+
+	r->done = NULL;
+	r->unwanted = true;
+	reply->attempts = r->attempts;
+	if (done)
+		done(c, r, reply);
+}
+
+/* Earlier tries may have used up the time of a request that keeps a lock. That says nothing of this
+ * node, whose connection keeps other locks, too. Returns the time that the node still has. */
+static int64_t patience_owed_ns(const struct locker_client *c, const struct request *r)
+{
+	bool keeps = r->updates_lock || r->command.verb == LOCKER_EXTEND;
+	bool repeats = r->is_repeat || r->attempts > 1;
+
+	if (!r->on_wire || !keeps || !repeats || r->is_hedge || r->hedge)
+		return 0;
+	return r->answer_ns - instant_between_ns(r->sent_at, c->now);
+}
+
 static void request_timeout(struct locker_client *c, struct timer *t)
 {
 	struct request *r = container_of(t, struct request, timer);
 	bool over = c->now_ns >= r->end_ns;
 	struct conn *conn = r->conn;
 	bool was_sent = r->on_wire;
+	int64_t owed_ns = patience_owed_ns(c, r);
 	char why[96];
 
+	(void)snprintf(why, sizeof why, "%.64s: no answer in time", c->nodes[conn->node].address);
+	if (over && owed_ns > 0) {
+		struct locker_reply reply;
+
+		r->end_ns = c->now_ns + owed_ns;
+		timer_set(&c->timers, &r->timer, r->end_ns);
+		reply_usage(&reply, LOCKER_UNKNOWN, why);
+		finish_early(c, r, &reply);
+		return;
+	}
 	if (was_sent && (conn->lane == LANE_KEEP || conn->lane == LANE_REPEAT))
 		put_slow_key_last(&conn->sent);
 	if (was_sent && conn->lane == LANE_KEEP && conn->direct && c->n_nodes > 1)
 		r->half_tried = &c->nodes[conn->node];
 	if (over) {
-		(void)snprintf(
-			why, sizeof why, "%.64s: no answer in time", c->nodes[conn->node].address);
 		r->unsure |= was_sent;
 		request_take_off(r);
 	}
@@ -186,18 +219,6 @@ struct request *request_raw(
 
 	like.end_ns = later(like.wait_end_ns, c->call_ns);
 	return submit(c, &like);
-}
-
-/* @r stays on its connection, and its own answer is dropped. */
-static void finish_early(struct locker_client *c, struct request *r, struct locker_reply *reply)
-{
-	request_fn done = r->done;
-
-	r->done = NULL;
-	r->unwanted = true;
-	reply->attempts = r->attempts;
-	if (done)
-		done(c, r, reply);
 }
 
 static void hedge_done(

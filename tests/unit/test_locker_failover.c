@@ -259,6 +259,25 @@ static int break_connection_of_update(void)
 	return extension->fd;
 }
 
+/* Its first try has used up most of its time. Danger: with many such locks no connection to a good
+ * node lasts for a round trip. */
+static void update_that_runs_out_of_time_does_not_blame_the_next_node(void **state)
+{
+	pass(1400);
+	(void)update();
+	pass(TTL_MS / 4);
+	const struct fake_command *late = world_expect_start(&world, 1, "UPDATE k");
+	pass(50);
+	assert_int_equal(heard.reply.outcome, LOCKER_UNKNOWN);
+	assert_int_equal(locker_extend_async(lock, TTL_MS, heard_fn, &heard), LOCKER_OK);
+	const struct fake_command *again = world_expect_start(&world, 1, "UPDATE k");
+	assert_int_equal(again->fd, late->fd);
+	pass(600); /* more than half of what is left */
+	answer(late, granted);
+	answer(again, granted);
+	(void)world_expect_start(&world, 1, "EXTEND k w");
+}
+
 static void update_does_not_wait_for_a_handshake(void **state)
 {
 	int keeps = break_connection_of_update();
@@ -391,6 +410,7 @@ int main(void)
 		TEST(least_time_is_not_undone_by_a_repeated_extension),
 		TEST(least_time_is_set_again_after_busy),
 		TEST(least_time_runs_on_while_a_node_hangs),
+		TEST(update_that_runs_out_of_time_does_not_blame_the_next_node),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
