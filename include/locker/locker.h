@@ -124,13 +124,14 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * locker_update() is repeated. When the node does not answer, has no quorum or no copy, all that
  * goes on at the next node, and stays there. Where somebody waits for long, the node is asked now
  * and then whether it is alive, so that one that stands still is left within one and a half answer
- * timeouts. One that has lost its links to the masters is left as soon, if another node has a
- * quorum. A wait for a shared value ends then, as at a node that dies. With a single address, as of
- * a balancer, the client dials anew when its node has no quorum, at most four times a second; but
- * waiters and locker_ask() stay where they are. Behind a balancer a node that stands still may keep
- * WAITFOR, WAITRELEASE and locker_ask(); behind several, all waiters and observers. So name each
- * node if you can. Who has lost the node where he waited waits on until his time is over, also
- * while no other node can be reached or has a quorum. Nodes of a version that knows no LOCK
+ * timeouts. One that has lost its links to the masters is left as soon after it has noticed that,
+ * if another node has a quorum. A wait for a shared value ends then, as at a node that dies. With a
+ * single address, as of a balancer, the client dials anew when its node has no quorum, at most four
+ * times a second; but waiters and locker_ask() stay where they are. Behind a balancer a node that
+ * stands still may keep WAITFOR, WAITRELEASE and locker_ask(); behind several, all waiters and
+ * observers. So name each node if you can. Who has lost the node where he waited waits on until his
+ * time is over, also while no other node can be reached or has a quorum. Nodes of a version that
+ * knows no LOCK
  * ... ASYNC get a connection for each wait in line. Where a node has a port for each of its threads
  * (--shard-ports), the first and the last of these connections get others beside them, one for each
  * thread, so that commands reach the thread that serves their key; where such a port cannot be
@@ -148,7 +149,7 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
  * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
  * is closed, also for commands that have come since. A slow answer holds up the extensions behind
- * it; at the next node its key goes last.
+ * it; at the next node its key goes last, and the releases of locks go behind the extensions.
  */
 
 struct locker_client;

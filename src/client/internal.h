@@ -203,7 +203,7 @@ struct request {
 	int64_t lease_end_ns; /* VERB_SHORTEN */
 	int64_t answer_ns;    /* patience with one node */
 	unsigned attempts, refusals;
-	unsigned busy_repeats;       /* that are left */
+	unsigned busy_repeats;
 	unsigned losses;             /* tries without an answer, since it last stood */
 	enum locker_outcome refusal; /* the last that another node may not repeat */
 	bool background;             /* counted in client->background */
@@ -217,6 +217,7 @@ struct request {
 	bool is_repeat;    /* ... and an ordinary connection has failed it, or it has ended UNKNOWN
 			      before */
 	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
+	bool gives_up;     /* it releases or shortens the grant of a lock */
 	bool is_hedge;     /* a copy of another request, on LANE_HEDGE */
 	bool twice;        /* two answers are due */
 	uint8_t text[];

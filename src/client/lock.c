@@ -244,7 +244,7 @@ static enum locker_outcome send_release(struct locker_lock *l, struct hearer *he
 		send(l, &command, l->client->call_ns, l->patience_ns, lock_released, hearer);
 
 	if (outcome == LOCKER_OK)
-		l->request->busy_repeats = BUSY_REPEATS;
+		l->request->gives_up = true;
 	else
 		l->state = LOCK_IDLE;
 	return outcome;

@@ -325,8 +325,9 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	r->moved |= reply.outcome == LOCKER_NOTREADY && (r->stands || has_waited);
 	if (r->raw)
 		raw_replied(c, r, &reply);
-	if (reply.outcome == LOCKER_BUSY && r->busy_repeats > 0 && c->now_ns < r->end_ns) {
-		r->busy_repeats--;
+	if (reply.outcome == LOCKER_BUSY && r->gives_up && r->busy_repeats < BUSY_REPEATS &&
+		c->now_ns < r->end_ns) {
+		r->busy_repeats++;
 		r->refusal = LOCKER_BUSY;
 		return -EBUSY;
 	}

@@ -12,19 +12,33 @@ static struct bytes key_at(const struct list *link)
 	return bytes_of(r->command.key.data, r->command.key.bytes);
 }
 
+static void move_all_last(struct list *from, struct list *to)
+{
+	while (!list_empty(from))
+		list_move_tail(to, from->next);
+}
+
 /* The first request has held up all others. If its key is the cause, and not the node, it would do
- * so at each node until the other leases have ended. The requests of one key keep their order. */
-static void put_slow_key_last(struct list *sent)
+ * so at each node until the other leases have ended. The requests of one key keep their order.
+ *
+ * Beside a master that hangs, many releases may be slow. Those of locks name their grant, so later
+ * requests may pass them. */
+static void put_slow_ones_last(struct list *sent)
 {
 	struct bytes slow = key_at(sent->next);
-	const struct list *last = sent->prev;
+	struct list of_slow_key, releases;
 
-	for (struct list *at = NULL, *next = sent->next; at != last;) {
-		at = next;
+	list_init(&of_slow_key);
+	list_init(&releases);
+	for (struct list *at = sent->next, *next; at != sent; at = next) {
 		next = at->next;
 		if (bytes_eq(key_at(at), slow))
-			list_move_tail(sent, at);
+			list_move_tail(&of_slow_key, at);
+		else if (container_of(at, struct request, link)->gives_up)
+			list_move_tail(&releases, at);
 	}
+	move_all_last(&releases, sent);
+	move_all_last(&of_slow_key, sent);
 }
 
 /* @r stays on its connection, and its own answer is dropped. */
@@ -71,7 +85,7 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 		return;
 	}
 	if (was_sent && (conn->lane == LANE_KEEP || conn->lane == LANE_REPEAT))
-		put_slow_key_last(&conn->sent);
+		put_slow_ones_last(&conn->sent);
 	if (was_sent && conn->lane == LANE_KEEP && conn->direct && c->n_nodes > 1)
 		r->half_tried = &c->nodes[conn->node];
 	if (over) {
@@ -241,7 +255,7 @@ static void hedge_done(
 		return;
 	}
 	if (overtaken)
-		put_slow_key_last(&overtaken->sent);
+		put_slow_ones_last(&overtaken->sent);
 	request_take_off(r);
 	if (overtaken) {
 		conn_leave_node(overtaken); /* also if it goes to one thread only */
@@ -267,7 +281,7 @@ void request_hedge(struct locker_client *c, struct request *r)
 
 static void submit_in_background(struct locker_client *c, struct request like)
 {
-	like.busy_repeats = BUSY_REPEATS;
+	like.gives_up = true;
 	like.end_ns = later(c->now_ns, c->call_ns);
 	struct request *r = submit(c, &like);
 

@@ -248,6 +248,23 @@ static void slow_key_goes_last_at_the_next_node_and_keeps_its_order(void **state
 	(void)world_expect_start(&world, 1, "RELEASE slow");
 }
 
+/* Danger: at each node another slow release holds the extension up, until its lease is over. */
+static void releases_of_locks_go_behind_extensions_at_the_next_node(void **state)
+{
+	struct locker_lock *a = take("a"), *b = take("b");
+
+	assert_int_equal(locker_release_async(a, heard_fn, &heard), LOCKER_OK);
+	locker_lock_free(b);
+	(void)world_expect_start(&world, 0, "RELEASE a");
+	(void)world_expect_start(&world, 0, "RELEASE b");
+	(void)extend();
+	locker_lock_free(a);
+	pass(TTL_MS / 4);
+	(void)world_expect_start(&world, 1, "EXTEND k");
+	(void)world_expect_start(&world, 1, "RELEASE b");
+	(void)world_expect_start(&world, 1, "RELEASE a");
+}
+
 /* Returns the connection that keeps locks. */
 static int break_connection_of_update(void)
 {
@@ -411,6 +428,7 @@ int main(void)
 		TEST(least_time_is_set_again_after_busy),
 		TEST(least_time_runs_on_while_a_node_hangs),
 		TEST(update_that_runs_out_of_time_does_not_blame_the_next_node),
+		TEST(releases_of_locks_go_behind_extensions_at_the_next_node),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
