@@ -8,7 +8,7 @@ static struct conn *find_stalled(const struct locker_client *c)
 {
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->lane == LANE_KEEP && conn->state != CONN_READY && conn->load > 0)
+		if (lane_is_urgent(conn->lane) && conn->state != CONN_READY && conn->load > 0)
 			return conn;
 	}
 	return NULL;

@@ -137,7 +137,7 @@ static void handle_events(struct locker_client *c, const struct epoll_event *eve
 
 		if (!conn)
 			(void)!read(c->wake_fd, &count, sizeof count);
-		else if (conn->state != CONN_SHAKING || conn->lane == LANE_KEEP ||
+		else if (conn->state != CONN_SHAKING || lane_is_urgent(conn->lane) ||
 			 handshakes++ < HANDSHAKES_PER_TURN)
 			conn_events(conn, events[i].events);
 	}

@@ -23,6 +23,7 @@ static const size_t loads_max[] = {
 	[LANE_KEEP] = SIZE_MAX,
 	[LANE_HEDGE] = SIZE_MAX,
 	[LANE_REPEAT] = SIZE_MAX,
+	[LANE_APART] = SIZE_MAX,
 	[LANE_PULSE] = SIZE_MAX,
 	[LANE_WAIT] = 1,
 	[LANE_RAW] = 1,
@@ -181,6 +182,7 @@ static void take(struct request *r, struct list *to)
 	r->unsure |= r->on_wire;
 	r->losses += r->on_wire;
 	r->moved |= r->on_wire;
+	r->apart |= r->gives_up && r->on_wire;
 	/* Only a failure of the ordinary connection takes extensions away from a node that hangs.
 	 */
 	r->is_repeat |= r->updates_lock && r->on_wire && !r->conn->direct;
@@ -415,8 +417,11 @@ static void give_up(struct conn *conn)
 
 		if (lender && r->answer_ns > HASTE_MS * NS_PER_MS)
 			r->answer_ns = HASTE_MS * NS_PER_MS;
+		r->apart = false;
 		if (lender)
 			conn_enqueue(lender, r);
+		else if (conn->lane == LANE_APART)
+			conn_dispatch_again(c, r);
 		else if (request_waits_on(c, r))
 			dispatch_later(c, r);
 		else if (!conn_lend_to_update(c, r))
@@ -564,7 +569,7 @@ void conn_fail(struct conn *conn, enum locker_outcome failure, const char *forma
 
 void conn_time_out(struct conn *conn)
 {
-	if (!conn->direct)
+	if (!conn->direct && conn->lane != LANE_APART)
 		conn_leave_node(conn);
 	conn_fail(conn, LOCKER_CONNECT, "no answer in time");
 }
@@ -674,7 +679,7 @@ void conn_enqueue(struct conn *conn, struct request *r)
 	timer_set(&c->timers, &r->timer, r->end_ns);
 	if (conn->timer.slot != 0)
 		hurry(conn, r);
-	bool may_borrow = conn->lane == LANE_KEEP || r->command.verb == LOCKER_UPDATE;
+	bool may_borrow = lane_is_urgent(conn->lane) || r->command.verb == LOCKER_UPDATE;
 	if (may_borrow && conn->state != CONN_READY && c->borrow.slot == 0)
 		timer_set(&c->timers, &c->borrow, c->now_ns + BORROW_MS * NS_PER_MS);
 }

@@ -149,6 +149,7 @@ enum lane {
 	LANE_KEEP,    /* extensions and releases */
 	LANE_HEDGE,   /* copies of slow extensions, at another node; closed when idle */
 	LANE_REPEAT,  /* updates of locks that had no answer; closed when idle */
+	LANE_APART,   /* releases of locks after a fault; closed when idle */
 	LANE_PULSE,   /* is this very node alive? */
 	LANE_WAIT,    /* one command that blocks for each connection */
 	LANE_RAW,     /* locker_ask(): one command that may block, and replies of any size */
@@ -218,8 +219,9 @@ struct request {
 			      before */
 	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
 	bool gives_up;     /* it releases or shortens the grant of a lock */
-	bool is_hedge;     /* a copy of another request, on LANE_HEDGE */
-	bool twice;        /* two answers are due */
+	bool apart; /* ... after a fault. Beside a master that hangs it may be slow at each node */
+	bool is_hedge; /* a copy of another request, on LANE_HEDGE */
+	bool twice;    /* two answers are due */
 	uint8_t text[];
 };
 
@@ -433,6 +435,12 @@ const char *conn_error(const struct conn *conn, int error);
 static inline bool lane_is_direct(enum lane lane)
 {
 	return lane <= LANE_KEEP;
+}
+
+/* It extends or releases, and so does not wait behind other handshakes. */
+static inline bool lane_is_urgent(enum lane lane)
+{
+	return lane == LANE_KEEP || lane == LANE_APART;
 }
 
 /* Which thread @r had best go to; that of @conn, an ordinary one, where it makes no difference. */

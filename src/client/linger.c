@@ -25,7 +25,7 @@ static struct conn *find_unanswered(const struct locker_client *c, size_t node)
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
 		bool waits = conn->node == node ? conn->load > 0 : !list_empty(&conn->sent);
-		if (conn->lane == LANE_KEEP && waits)
+		if (lane_is_urgent(conn->lane) && waits)
 			return conn;
 	}
 	return NULL;

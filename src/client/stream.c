@@ -237,7 +237,8 @@ static bool is_due_to_dial(struct conn *conn)
 
 void conn_flush(struct conn *conn)
 {
-	bool is_passing = conn->lane == LANE_HEDGE || conn->lane == LANE_REPEAT;
+	bool is_passing =
+		conn->lane == LANE_HEDGE || conn->lane == LANE_REPEAT || conn->lane == LANE_APART;
 
 	if ((conn->retired || is_passing) && conn->load == 0) {
 		conn_end(conn);

@@ -12,33 +12,19 @@ static struct bytes key_at(const struct list *link)
 	return bytes_of(r->command.key.data, r->command.key.bytes);
 }
 
-static void move_all_last(struct list *from, struct list *to)
-{
-	while (!list_empty(from))
-		list_move_tail(to, from->next);
-}
-
 /* The first request has held up all others. If its key is the cause, and not the node, it would do
- * so at each node until the other leases have ended. The requests of one key keep their order.
- *
- * Beside a master that hangs, many releases may be slow. Those of locks name their grant, so later
- * requests may pass them. */
-static void put_slow_ones_last(struct list *sent)
+ * so at each node until the other leases have ended. The requests of one key keep their order. */
+static void put_slow_key_last(struct list *sent)
 {
 	struct bytes slow = key_at(sent->next);
-	struct list of_slow_key, releases;
+	const struct list *last = sent->prev;
 
-	list_init(&of_slow_key);
-	list_init(&releases);
-	for (struct list *at = sent->next, *next; at != sent; at = next) {
+	for (struct list *at = NULL, *next = sent->next; at != last;) {
+		at = next;
 		next = at->next;
 		if (bytes_eq(key_at(at), slow))
-			list_move_tail(&of_slow_key, at);
-		else if (container_of(at, struct request, link)->gives_up)
-			list_move_tail(&releases, at);
+			list_move_tail(sent, at);
 	}
-	move_all_last(&releases, sent);
-	move_all_last(&of_slow_key, sent);
 }
 
 /* @r stays on its connection, and its own answer is dropped. */
@@ -84,8 +70,8 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 		finish_early(c, r, &reply);
 		return;
 	}
-	if (was_sent && (conn->lane == LANE_KEEP || conn->lane == LANE_REPEAT))
-		put_slow_ones_last(&conn->sent);
+	if (was_sent && (lane_is_urgent(conn->lane) || conn->lane == LANE_REPEAT))
+		put_slow_key_last(&conn->sent);
 	if (was_sent && conn->lane == LANE_KEEP && conn->direct && c->n_nodes > 1)
 		r->half_tried = &c->nodes[conn->node];
 	if (over) {
@@ -255,7 +241,7 @@ static void hedge_done(
 		return;
 	}
 	if (overtaken)
-		put_slow_ones_last(&overtaken->sent);
+		put_slow_key_last(&overtaken->sent);
 	request_take_off(r);
 	if (overtaken) {
 		conn_leave_node(overtaken); /* also if it goes to one thread only */
@@ -289,12 +275,15 @@ static void submit_in_background(struct locker_client *c, struct request like)
 		request_to_background(c, r);
 }
 
+/* Without a token it follows a LOCK that had no answer. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token)
 {
 	struct locker_command release = {
 		.verb = LOCKER_RELEASE, .key = of->key, .value = of->value, .token = token};
 
-	submit_in_background(c, (struct request){.command = release, .answer_ns = c->answer_ns});
+	submit_in_background(
+		c, (struct request){
+			   .command = release, .apart = token == 0, .answer_ns = c->answer_ns});
 }
 
 static bool has_key(const struct list *requests, struct locker_bytes key)

@@ -249,7 +249,7 @@ static void slow_key_goes_last_at_the_next_node_and_keeps_its_order(void **state
 }
 
 /* Danger: at each node another slow release holds the extension up, until its lease is over. */
-static void releases_of_locks_go_behind_extensions_at_the_next_node(void **state)
+static void releases_keep_apart_from_extensions_at_the_next_node(void **state)
 {
 	struct locker_lock *a = take("a"), *b = take("b");
 
@@ -260,9 +260,41 @@ static void releases_of_locks_go_behind_extensions_at_the_next_node(void **state
 	(void)extend();
 	locker_lock_free(a);
 	pass(TTL_MS / 4);
-	(void)world_expect_start(&world, 1, "EXTEND k");
-	(void)world_expect_start(&world, 1, "RELEASE b");
-	(void)world_expect_start(&world, 1, "RELEASE a");
+	int apart = world_expect_start(&world, 1, "RELEASE b")->fd;
+	assert_int_equal(world_expect_start(&world, 1, "RELEASE a")->fd, apart);
+	const struct fake_command *extension = world_expect_start(&world, 1, "EXTEND k");
+	assert_int_not_equal(extension->fd, apart);
+	answer(extension, granted);
+	pass(TTL_MS / 4); /* they are slow there too, and go on alone */
+	submit(LOCKER_EXTEND, "third");
+	assert_int_equal(world_expect_start(&world, 1, "EXTEND third")->fd, extension->fd);
+}
+
+/* Returns its LOCK. */
+static const struct fake_command *free_a_waiter(void)
+{
+	struct locker_lock_options options = {.key = locker_text("a"), .ttl_ms = TTL_MS};
+	struct locker_lock *a;
+
+	assert_int_equal(locker_lock_new(world.client, &options, &a), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(a, 9000, heard_fn, &heard), LOCKER_OK);
+	const struct fake_command *asked = world_expect_start(&world, 0, "LOCK a");
+	locker_lock_free(a);
+	return asked;
+}
+
+static void release_after_an_unanswered_lock_keeps_apart_if_it_can(void **state)
+{
+	int keeps = extend()->fd;
+
+	answer(free_a_waiter(), "-UNKNOWN x\r\n");
+	const struct fake_command *release = world_expect_start(&world, 0, "RELEASE a");
+	assert_int_not_equal(release->fd, keeps);
+	answer(release, RELEASED);
+	const struct fake_command *asked = free_a_waiter();
+	world.nodes[0].greeting = world.nodes[1].greeting = too_many;
+	answer(asked, "-UNKNOWN x\r\n");
+	assert_int_equal(world_expect_start(&world, 0, "RELEASE a")->fd, keeps);
 }
 
 /* Returns the connection that keeps locks. */
@@ -428,7 +460,8 @@ int main(void)
 		TEST(least_time_is_set_again_after_busy),
 		TEST(least_time_runs_on_while_a_node_hangs),
 		TEST(update_that_runs_out_of_time_does_not_blame_the_next_node),
-		TEST(releases_of_locks_go_behind_extensions_at_the_next_node),
+		TEST(releases_keep_apart_from_extensions_at_the_next_node),
+		TEST(release_after_an_unanswered_lock_keeps_apart_if_it_can),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
