@@ -131,11 +131,10 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * stands still may keep WAITFOR, WAITRELEASE and locker_ask(); behind several, all waiters and
  * observers. So name each node if you can. Who has lost the node where he waited waits on until his
  * time is over, also while no other node can be reached or has a quorum. Nodes of a version that
- * knows no LOCK
- * ... ASYNC get a connection for each wait in line. Where a node has a port for each of its threads
- * (--shard-ports), the first and the last of these connections get others beside them, one for each
- * thread, so that commands reach the thread that serves their key; where such a port cannot be
- * reached, or stops answering, they go the ordinary way.
+ * knows no LOCK ... ASYNC get a connection for each wait in line. Where a node has a port for each
+ * of its threads (--shard-ports), the first and the last of these connections get others beside
+ * them, one for each thread, so that commands reach the thread that serves their key; where such a
+ * port cannot be reached, or stops answering, they go the ordinary way.
  *
  * A name with several addresses of one family stands for as many nodes: commands go on at the next
  * address as they do at the next node. A list is still better. With one name, waiters stay at a

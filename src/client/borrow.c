@@ -4,14 +4,21 @@
  * borrows theirs in turn, without that question. */
 #include "client/internal.h"
 
-static struct conn *find_stalled(const struct locker_client *c)
+static struct conn *find_stalled_in(const struct locker_client *c, enum lane lane)
 {
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		if (lane_is_urgent(conn->lane) && conn->state != CONN_READY && conn->load > 0)
+		if (conn->lane == lane && conn->state != CONN_READY && conn->load > 0)
 			return conn;
 	}
 	return NULL;
+}
+
+static struct conn *find_stalled(const struct locker_client *c)
+{
+	struct conn *keeps = find_stalled_in(c, LANE_KEEP);
+
+	return keeps ? keeps : find_stalled_in(c, LANE_APART);
 }
 
 static void probe_answered(

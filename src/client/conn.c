@@ -182,10 +182,10 @@ static void take(struct request *r, struct list *to)
 	r->unsure |= r->on_wire;
 	r->losses += r->on_wire;
 	r->moved |= r->on_wire;
-	r->apart |= r->gives_up && r->on_wire;
 	/* Only a failure of the ordinary connection takes extensions away from a node that hangs.
 	 */
 	r->is_repeat |= r->updates_lock && r->on_wire && !r->conn->direct;
+	r->apart |= r->gives_up && r->on_wire && !r->conn->direct;
 	request_take_off(r);
 	list_add_tail(to, &r->link);
 }

@@ -26,7 +26,9 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 	case LOCKER_EXTEND:
 	case LOCKER_RELEASE:
 	case VERB_SHORTEN:
-		return r->is_hedge ? LANE_HEDGE : r->apart ? LANE_APART : LANE_KEEP;
+		if (r->is_hedge)
+			return LANE_HEDGE;
+		return r->apart ? LANE_APART : LANE_KEEP;
 	case LOCKER_UPDATE: /* a slow command before it would hold it up at each node */
 		return r->is_repeat ? LANE_REPEAT : LANE_ASK;
 	case LOCKER_LOCK:

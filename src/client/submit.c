@@ -280,10 +280,9 @@ void request_release(struct locker_client *c, const struct locker_command *of, u
 {
 	struct locker_command release = {
 		.verb = LOCKER_RELEASE, .key = of->key, .value = of->value, .token = token};
+	struct request like = {.command = release, .apart = token == 0, .answer_ns = c->answer_ns};
 
-	submit_in_background(
-		c, (struct request){
-			   .command = release, .apart = token == 0, .answer_ns = c->answer_ns});
+	submit_in_background(c, like);
 }
 
 static bool has_key(const struct list *requests, struct locker_bytes key)

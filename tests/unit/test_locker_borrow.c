@@ -102,6 +102,28 @@ static void busy_connection_is_borrowed_once_it_is_idle(void **state)
 	assert_int_equal(serve("RELEASE", RELEASED), fd);
 }
 
+/* The release of a waiter that was freed has a connection of its own, which was begun first. */
+static void extension_borrows_before_a_release_that_may_be_slow(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text("a"), .ttl_ms = TTL_MS};
+	struct locker_lock *waiter;
+
+	(void)acquire(9000);
+	pass(TTL_MS / 3 - 40);
+	assert_int_equal(locker_lock_new(world.client, &options, &waiter), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(waiter, 9000, heard_fn, &heard), LOCKER_OK);
+	const struct fake_command *asked = world_expect_start(&world, 0, "LOCK a");
+	locker_lock_free(waiter);
+	world.nodes[0].crowded = true;
+	world_answer(&world, asked, "-UNKNOWN x\r\n");
+	world_settle(&world);
+	pass(40);
+	pass(BORROW_MS - 40);
+	(void)serve("EXTEND k", GRANT("7", "899"));
+	pass(BORROW_MS);
+	(void)serve("RELEASE a", RELEASED);
+}
+
 /* A balancer may lead the new connection to a better node. */
 static void connection_to_a_node_without_quorum_is_not_borrowed(void **state)
 {
@@ -204,6 +226,7 @@ int main(void)
 		TEST(limit_of_a_release_is_no_full_queue),
 		TEST(syntax_error_of_a_release_is_no_sign_of_an_old_node),
 		TEST(request_goes_back_if_no_node_takes_a_connection),
+		TEST(extension_borrows_before_a_release_that_may_be_slow),
 	};
 	return cmocka_run_group_tests_name("locker_borrow", tests, NULL, NULL);
 }

@@ -302,6 +302,30 @@ static void test_direct_extension_leaves_a_hung_node_before_the_risk(void **stat
 	locker_lock_free(lock);
 }
 
+/* Danger: as with the update, extensions stay at a node that hangs. */
+static void test_direct_release_goes_on_by_the_ordinary_connection(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text(OF_SECOND), .ttl_ms = 900};
+	struct locker_lock *lock;
+	int ordinary = -1;
+
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	for (int i = 0; i < 3; i++) { /* until the direct connection is up */
+		if (i > 0)
+			submit(LOCKER_EXTEND, OF_SECOND);
+		const struct fake_command *command = world_expect_start(&world, 0, "");
+		ordinary = command->fd;
+		world_answer(&world, command, GRANT("7", "899"));
+		world_settle(&world);
+	}
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 1, "RELEASE");
+	world_pass(&world, 200);
+	assert_int_equal(world_expect_start(&world, 0, "RELEASE")->fd, ordinary);
+	locker_lock_free(lock);
+}
+
 /* Sent twice it might do harm, and for once its answer would not be waited for as long. */
 static void test_direct_not_what_cannot_be_repeated(void **state)
 {
@@ -343,6 +367,7 @@ int main(void)
 		TEST(test_direct_not_what_cannot_be_repeated),
 		TEST(test_direct_and_no_quorum),
 		TEST(test_direct_extension_leaves_a_hung_node_before_the_risk),
+		TEST(test_direct_release_goes_on_by_the_ordinary_connection),
 	};
 	return cmocka_run_group_tests_name("locker_direct", tests, NULL, NULL);
 }
