@@ -168,15 +168,13 @@ void durable_good_order(struct node *n, uint32_t left_ms)
 		return;
 	s.ceiling_n = top_n;
 	int r = state_file_write(&n->file, &s);
-	if (r == -ENOENT) {
+	if (r == -ENOENT)
 		log_removed(n);
-		return;
-	}
 	if (!noted && r != 0)
 		log_warn("cannot note the last token in %s: %s; after the next start tokens are "
 			 "ahead of the clock, as after a kill",
 			n->file.path, strerror(-r));
-	if (!noted)
+	if (!noted || r == -ENOENT)
 		return;
 	if (r != 0)
 		log_warn(
