@@ -148,8 +148,8 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
  * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
  * is closed, also for commands that have come since. A slow answer holds up the extensions behind
- * it; at the next node its key goes last. Releases of locks that are repeated, or follow a LOCK
- * without an answer, take a connection of their own. Other slow ones can still cost a lease of 2 s
+ * it; at the next node its key goes last. Releases of locks that had no answer, or follow a LOCK
+ * without one, then take a connection of their own. Other slow ones can still cost a lease of 2 s
  * or less beside a faulty node: give such locks a client of their own.
  */
 
