@@ -677,7 +677,7 @@ void conn_enqueue(struct conn *conn, struct request *r)
 	r->conn = conn;
 	conn->load++;
 	timer_set(&c->timers, &r->timer, r->end_ns);
-	if (conn->timer.slot != 0)
+	if (conn->state != CONN_READY && conn->timer.slot != 0)
 		hurry(conn, r);
 	bool may_borrow = lane_is_urgent(conn->lane) || r->command.verb == LOCKER_UPDATE;
 	if (may_borrow && conn->state != CONN_READY && c->borrow.slot == 0)

@@ -62,6 +62,7 @@ bool conn_greeted(struct conn *conn, const struct resp_value *v)
 		conn_fail(conn, LOCKER_CONNECT, "is another thread, or of another node");
 		return false;
 	}
+	c->may_overtake |= resp_map_get(v, "overtake") != NULL;
 	timer_cancel(&c->timers, &conn->timer);
 	conn->state = CONN_READY;
 	conn->ready_ns = c->now_ns;

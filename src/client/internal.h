@@ -117,6 +117,7 @@ struct locker_client {
 	size_t lingered_for; /* background, when locker_client_free() began */
 	struct timer linger;
 	struct timer borrow; /* runs while requests that keep locks wait for a connection */
+	bool may_overtake;   /* a node knows OVERTAKE; an older one beside it just refuses that */
 	bool no_async;       /* a node knows no LOCK ... ASYNC: it is of an older version */
 
 	char name[CLIENT_NAME_MAX_BYTES + 1];
@@ -158,11 +159,12 @@ enum lane {
 };
 
 /* Commands that only the library gives. */
-#define VERB_PING    ((enum locker_verb)(LOCKER_LAG + 1))
-#define VERB_OBSERVE ((enum locker_verb)(LOCKER_LAG + 2))
-#define VERB_RAW     ((enum locker_verb)(LOCKER_LAG + 3))
-#define VERB_SHORTEN ((enum locker_verb)(LOCKER_LAG + 4))
-#define VERB_REACH   ((enum locker_verb)(LOCKER_LAG + 5))
+#define VERB_PING     ((enum locker_verb)(LOCKER_LAG + 1))
+#define VERB_OBSERVE  ((enum locker_verb)(LOCKER_LAG + 2))
+#define VERB_RAW      ((enum locker_verb)(LOCKER_LAG + 3))
+#define VERB_SHORTEN  ((enum locker_verb)(LOCKER_LAG + 4))
+#define VERB_REACH    ((enum locker_verb)(LOCKER_LAG + 5))
+#define VERB_OVERTAKE ((enum locker_verb)(LOCKER_LAG + 6))
 
 /* ---- requests ---- */
 
@@ -193,11 +195,12 @@ struct request {
 	request_fn done;               /* NULL: nobody cares */
 	news_fn news;                  /* VERB_OBSERVE */
 	void *context;
-	struct node *node;             /* VERB_PING, VERB_REACH: whom it is for; else NULL */
+	struct node *node;             /* a question without a key: whom it is for; else NULL */
 	struct raw *raw;               /* VERB_RAW; it belongs to the request */
 	struct request *hedge;         /* its copy at another node; NULL: none is under way */
 	const struct node *half_tried; /* the port of its thread there has just been silent */
 	struct instant sent_at;
+	uint64_t serial;      /* conn->requests_sent, when it was sent */
 	uint64_t name;        /* standing: the node's number for it, or the hash of the key */
 	int64_t end_ns;       /* of all tries */
 	int64_t wait_end_ns;  /* of the wait that the command asks for */
@@ -338,7 +341,10 @@ struct conn {
 	struct list queued, sent;
 	struct list *standing; /* a table of STANDING_LISTS; NULL: nothing ever stands here */
 	size_t load;           /* requests on it */
-	struct timer timer;
+	uint64_t requests_sent;
+	uint64_t overtaken_before; /* serial of the last OVERTAKE; 0: there was none */
+	struct request *overtaken; /* in sent, before the last one that has overtaken; or NULL */
+	struct timer timer;        /* of the dial; once it is ready, of overtake_watch() */
 	char why[256];
 };
 
@@ -393,6 +399,17 @@ struct conn *conn_find_lender(const struct locker_client *c);
 /* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP or LANE_ASK. */
 bool conn_lend_to_update(struct locker_client *c, struct request *r);
 void borrow_fire(struct locker_client *c, struct timer *t);
+
+/* ---- answers that overtake a slow one ---- */
+
+enum { OVERTAKE_MS = 50 }; /* an answer holds up the later ones for this long */
+
+/* Requests have been sent on @conn. */
+void overtake_watch(struct conn *conn);
+/* Is @push "reply", a distance and an answer? */
+bool overtake_is_reply(const struct conn *conn, const struct resp_value *push);
+/* The unanswered request that was sent @distance after the first unanswered one, or NULL. */
+struct request *overtake_find(struct conn *conn, int64_t distance);
 
 /* ---- the end of a client ---- */
 

@@ -203,7 +203,7 @@ bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locke
 		return true;
 	if (verb == VERB_PING)
 		return parse_word(v, "PONG");
-	if (verb == VERB_SHORTEN)
+	if (verb == VERB_SHORTEN || verb == VERB_OVERTAKE)
 		return parse_word(v, "OK");
 	return parse_good(verb, v, reply);
 }

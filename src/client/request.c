@@ -133,7 +133,8 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 		[LOCKER_LAG] = "LAG",
 		[VERB_PING] = "PING",
 		[VERB_OBSERVE] = "OBSERVE",
-		[VERB_REACH] = "SHARDINFO"};
+		[VERB_REACH] = "SHARDINFO",
+		[VERB_OVERTAKE] = "OVERTAKE"};
 	const struct locker_command *k = &r->command;
 	struct words w = {0};
 
@@ -230,6 +231,8 @@ void request_take_off(struct request *r)
 	list_remove(&r->standing);
 	if (r->conn)
 		r->conn->load--;
+	if (r->conn && r->conn->overtaken == r)
+		r->conn->overtaken = NULL;
 	r->conn = NULL;
 	r->on_wire = r->stands = r->twice = false;
 }

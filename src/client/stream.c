@@ -28,11 +28,10 @@ static void ask_again(struct locker_client *c, struct request *r)
 	conn_dispatch_again(c, r);
 }
 
-/* The next answer in order. 0, or -EPROTO: that is none. */
-static int answer(struct conn *conn, const struct resp_value *v)
+/* 0, or -EPROTO: @v is no answer to @r. */
+static int answer(struct conn *conn, struct request *r, const struct resp_value *v)
 {
 	struct locker_client *c = conn->client;
-	struct request *r = container_of(conn->sent.next, struct request, link);
 
 	if (r->twice) {
 		r->twice = false;
@@ -67,13 +66,17 @@ static bool take(struct conn *conn, const struct resp_value *v)
 
 	if (conn->state == CONN_GREETING && v->type != RESP_PUSH)
 		return conn_greeted(conn, v);
-	if (v->type == RESP_PUSH) {
+	if (v->type == RESP_PUSH && overtake_is_reply(conn, v)) {
+		struct request *r = overtake_find(conn, v[2].num);
+		makes_sense = r && answer(conn, r, v + 3) == 0;
+	} else if (v->type == RESP_PUSH) {
 		makes_sense = standing_push(conn, v);
 	} else if (list_empty(&conn->sent)) {
 		conn_fail(conn, LOCKER_PROTOCOL, "an answer that nobody asked for");
 		return false;
 	} else {
-		makes_sense = answer(conn, v) == 0;
+		makes_sense =
+			answer(conn, container_of(conn->sent.next, struct request, link), v) == 0;
 	}
 	if (!makes_sense)
 		conn_fail(conn, LOCKER_PROTOCOL, "an answer that makes no sense");
@@ -217,9 +220,11 @@ static void encode_queued(struct conn *conn)
 			continue;
 		}
 		list_move_tail(&conn->sent, &r->link);
+		r->serial = conn->requests_sent++;
 		if (!r->stands && conn->lane >= LANE_WAIT)
 			pulse_begin(c, &c->nodes[conn->node]);
 	}
+	overtake_watch(conn);
 }
 
 static bool is_due_to_dial(struct conn *conn)

@@ -143,13 +143,24 @@ static void write_hello(struct request *rq)
 /* RESP2 has no pushes. False: when earlier commands are done. */
 static bool may_end_pushes(const struct client_conn *conn)
 {
-	return conn->observers + conn->lines == 0 || conn->unfinished == 0;
+	return (conn->observers + conn->lines == 0 && !conn->overtakes) || conn->unfinished == 0;
 }
 
 static void end_pushes(struct request *rq)
 {
 	observers_stop(rq->s, rq->conn);
 	async_cancel_all(rq->s, rq->conn);
+}
+
+enum run overtake_command(struct request *rq)
+{
+	if (!rq->conn->resp3) {
+		resp_error(rq->out, "ERR OVERTAKE needs RESP3: send HELLO 3 first");
+		return RUN_DONE;
+	}
+	replies_overtake(rq->s, rq->conn);
+	resp_simple(rq->out, "OK");
+	return RUN_DONE;
 }
 
 /* What HELLO asks for; indices of words, 0: not said. */

@@ -126,6 +126,7 @@ struct client_conn {
 	bool gave_up;   /* it has closed long after a wait began, and has most likely exited */
 	bool feeding;   /* inside client_data() */
 	bool resumed;   /* its next input is what was kept */
+	bool overtakes; /* replies leave as pushes, until the head has passed overtake_slot */
 	uint8_t look;   /* enum look */
 	struct result looked;
 	uint8_t looked_digest[SHA256_BYTES]; /* of its value */
@@ -134,6 +135,7 @@ struct client_conn {
 	struct busy *busy; /* reply_ring.c */
 	uint32_t slots_cap, head, tail;
 	uint32_t unfinished;
+	uint32_t overtake_slot; /* of the last OVERTAKE */
 	uint32_t waits, lines, observers;
 	uint32_t away;        /* commands that another thread answers at once */
 	struct list corked;   /* clients.corked: its output waits for those answers, ... */
@@ -543,6 +545,8 @@ void pending_fini(struct client_conn *conn);
 struct buf *reply_open(
 	struct shard *s, struct client_conn *conn, uint32_t slot, size_t bound_bytes);
 void reply_close(struct shard *s, struct client_conn *conn, uint32_t n, struct buf *b);
+/* Until the replies that are missing now have left, push each reply as soon as it is ready. */
+void replies_overtake(struct shard *s, struct client_conn *conn);
 /* Send what is in the output, together with the answers that other threads are about to give. */
 void reply_send(struct shard *s, struct client_conn *conn);
 /* Send what has waited for such answers for too long, and when there is more of it. */
@@ -775,6 +779,7 @@ void observers_stop(struct shard *s, struct client_conn *conn);
 
 /* ---- admin_commands.c ---- */
 enum run ping_command(struct request *rq);
+enum run overtake_command(struct request *rq);
 enum run echo_command(struct request *rq);
 enum run hello_command(struct request *rq);
 enum run auth_command(struct request *rq);

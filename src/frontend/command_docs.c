@@ -30,6 +30,7 @@ static const struct doc docs[] = {
 	{"WAITFOR", "key timeout-ms", "Wait until a lock is held"},
 	{"WAITRELEASE", "key timeout-ms", "Wait until a lock is free"},
 	{"CANCEL", "id", "Leave a line that LOCK ... WAIT ms ASYNC stands in"},
+	{"OVERTAKE", "", "Get the replies that wait behind a slow one as pushes"},
 	{"LOCKS", "CURSOR n [PREFIX p] [COUNT n]", "All locks, page by page"},
 	{"BREAK", "key TOKEN n", "Take a lock away from its holder"},
 	{"OBSERVE", "key...", "Be told of all that happens to locks (RESP3)"},

@@ -22,6 +22,7 @@ const struct command commands[] = {
 	{"WAITFOR", waitfor_command, 3, 3, CMD_READ | CMD_BLOCKING, 1, 1, READS},
 	{"WAITRELEASE", waitrelease_command, 3, 3, CMD_READ | CMD_BLOCKING, 1, 1, READS},
 	{"CANCEL", cancel_command, 2, 2, CMD_WRITE | CMD_BARRIER, 0, 0, RIGHT_LOCK},
+	{"OVERTAKE", overtake_command, 1, 1, CMD_ADMIN, 0, 0, RIGHT_USER},
 	{"LOCKS", locks_command, 3, 7, CMD_READ | CMD_BARRIER, 0, 0, RIGHT_LIST | RIGHT_READS_ANY},
 	{"BREAK", break_command, 4, 4, CMD_WRITE, 1, 1, RIGHT_BREAK | RIGHT_CHANGES_ANY},
 	{"OBSERVE", observe_command, 2, ARGS_MAX, CMD_READ | CMD_BARRIER, 1, -1, READS},

@@ -82,7 +82,7 @@ enum run shardinfo_command(struct request *rq)
 	uint32_t port = tls ? cfg->tls_direct_port : cfg->direct_port;
 	unsigned n_direct = port == 0 ? 0 : cfg->threads;
 	char text[96];
-	resp_map(rq->out, rq->conn->resp3, 8);
+	resp_map(rq->out, rq->conn->resp3, 9);
 	resp_bulk_str(rq->out, "slots");
 	resp_int(rq->out, cfg->engine.slots);
 	resp_bulk_str(rq->out, "shards");
@@ -104,5 +104,7 @@ enum run shardinfo_command(struct request *rq)
 	resp_int(rq->out, cfg->members.n_masters / 2 + 1);
 	resp_bulk_str(rq->out, "reachable");
 	resp_int(rq->out, masters_reachable(rq->s));
+	resp_bulk_str(rq->out, "overtake");
+	resp_int(rq->out, 1);
 	return RUN_DONE;
 }

@@ -6,12 +6,14 @@
 #include "base/prefetch.h"
 
 /* Replies in the order of requests: a ring of slots per connection. The reply of the head slot goes
- * straight to the output, others are kept in their slot until it is their turn.
+ * straight to the output, others are kept in their slot until it is their turn. After OVERTAKE they
+ * leave as pushes, and their slots stay empty.
  *
  * busy[] counts unfinished commands by hash of their key, so that the ring is searched only when
  * several share a counter. */
 enum {
 	RING_FIRST = 8,
+	PUSH_HEAD_BYTES = 64, /* at most, before the reply in a push */
 	BUSY_PER_SLOT = 4,
 	RING_KEEP = 256,        /* larger ones are given back when empty */
 	RING_PREFETCH_MAX = 32, /* up to here a pipeline touches most lines of busy[] */
@@ -120,6 +122,11 @@ bool pending_busy(const struct client_conn *conn, uint32_t key_hash)
 	return false;
 }
 
+static const uint8_t *reply_in(const struct slot *slot)
+{
+	return slot->data_bytes > SLOT_ROOM_BYTES ? slot->data : slot->room;
+}
+
 static void empty_slot(struct slot *slot)
 {
 	if (slot->data_bytes > SLOT_ROOM_BYTES)
@@ -196,8 +203,9 @@ static void flush_done(struct shard *s, struct client_conn *conn)
 {
 	while (!pending_empty(conn) && pending_at(conn, conn->head)->done) {
 		const struct slot *slot = pending_at(conn, conn->head);
-		const uint8_t *data = slot->data_bytes > SLOT_ROOM_BYTES ? slot->data : slot->room;
-		if (buf_append(&conn->link->out, data, slot->data_bytes) != 0) {
+		if (conn->head == conn->overtake_slot)
+			conn->overtakes = false;
+		if (buf_append(&conn->link->out, reply_in(slot), slot->data_bytes) != 0) {
 			client_out_of_memory(s, conn);
 			return;
 		}
@@ -221,6 +229,31 @@ static void hold(struct shard *s, struct client_conn *conn, struct slot *slot, c
 		slot->data = to;
 	slot->data_bytes = (uint32_t)b->len;
 	conn->held_bytes += b->len;
+}
+
+/* A reply that has no room as a push waits for its turn. */
+__attribute__((cold, noinline)) static void push_held(
+	struct shard *s, struct client_conn *conn, uint32_t n)
+{
+	struct slot *slot = pending_at(conn, n);
+	struct buf *out = &conn->link->out;
+	if (slot->data_bytes == 0 || client_unsent_bytes(conn) > s->cfg.output_max_bytes / 2 ||
+		buf_reserve(out, PUSH_HEAD_BYTES + slot->data_bytes) == NULL)
+		return;
+	resp_push(out, 3);
+	resp_bulk_str(out, "reply");
+	resp_int(out, n - conn->head);
+	(void)!buf_append(out, reply_in(slot), slot->data_bytes);
+	conn->held_bytes -= slot->data_bytes;
+	empty_slot(slot);
+}
+
+void replies_overtake(struct shard *s, struct client_conn *conn)
+{
+	for (uint32_t n = conn->head; !conn->overtakes && n != conn->tail; n++)
+		push_held(s, conn, n);
+	conn->overtakes = !pending_empty(conn);
+	conn->overtake_slot = conn->tail;
 }
 
 static void finish(struct client_conn *conn, struct slot *slot)
@@ -249,6 +282,8 @@ void reply_close(struct shard *s, struct client_conn *conn, uint32_t n, struct b
 	struct buf *out = &conn->link->out;
 	if (n != conn->head) {
 		hold(s, conn, slot, b);
+		if (conn->overtakes)
+			push_held(s, conn, n);
 	} else {
 		if (b != out) {
 			if (!reply_room(s, conn, b->len))

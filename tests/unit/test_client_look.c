@@ -231,16 +231,17 @@ static void test_look_shardinfo(void **state)
 	(void)state;
 	struct wire *x = dial(1);
 	say(x, "SHARDINFO");
-	expect(x, "*16\r\n$5\r\nslots\r\n:64\r\n$6\r\nshards\r\n:2\r\n$5\r\nshard\r\n:1\r\n"
+	expect(x, "*18\r\n$5\r\nslots\r\n:64\r\n$6\r\nshards\r\n:2\r\n$5\r\nshard\r\n:1\r\n"
 		  "$7\r\naddress\r\n$14\r\n127.0.0.1:7401\r\n$6\r\nrun-id\r\n$"
 		  "16\r\n0000000000000000\r\n"
-		  "$6\r\ndirect\r\n*0\r\n$6\r\nquorum\r\n:2\r\n$9\r\nreachable\r\n:1\r\n");
+		  "$6\r\ndirect\r\n*0\r\n$6\r\nquorum\r\n:2\r\n$9\r\nreachable\r\n:1\r\n"
+		  "$8\r\novertake\r\n:1\r\n");
 	say(x, "HELLO 3");
 	forget(x);
 	w.peers[1][3].reached = true;
 	say(x, "SHARDINFO");
 	expect_has(x, "reachable\r\n:2\r\n");
-	expect_start(x, "%8\r\n$5\r\nslots\r\n:64\r\n");
+	expect_start(x, "%9\r\n$5\r\nslots\r\n:64\r\n");
 }
 
 static void test_look_shardinfo_is_never_half_written(void **state)

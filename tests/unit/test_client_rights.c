@@ -37,6 +37,7 @@ static const struct {
 	{"read", "OBSERVE $"},
 	{"read", "OBSERVE axx $"},
 	{NULL, "UNOBSERVE"},
+	{NULL, "OVERTAKE"},
 	{"watch", "LAG"},
 	{"watch", "SUMMARY"},
 	{"watch", "NODES"},

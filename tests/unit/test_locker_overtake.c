@@ -1,0 +1,148 @@
+/* The extensions of four locks share a connection, and the first is slow. Dangers: the other locks
+ * are lost behind it; a lock takes the answer of another for its own. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "fake_node.h"
+
+#define PUSHED(distance, reply) ">3\r\n$5\r\nreply\r\n:" distance "\r\n" reply
+
+enum { LOCKS = 4, TTL_MS = 3000 };
+
+static struct fake_world world;
+static struct locker_lock *locks[LOCKS];
+static struct heard heard[LOCKS];
+static const struct fake_command *last;
+
+static void pass(int64_t ms)
+{
+	world_pass(&world, ms);
+	world_settle(&world);
+}
+
+static void say(const char *raw)
+{
+	world_answer(&world, last, raw);
+	world_settle(&world);
+}
+
+static void extend(size_t i)
+{
+	heard[i].calls = 0;
+	assert_int_equal(locker_extend_async(locks[i], TTL_MS, heard_fn, &heard[i]), LOCKER_OK);
+	last = world_expect_start(&world, 0, "EXTEND");
+}
+
+static void extend_all(void)
+{
+	for (size_t i = 0; i < LOCKS; i++)
+		extend(i);
+}
+
+static void ask_to_overtake(void)
+{
+	extend_all();
+	pass(OVERTAKE_MS - 1);
+	world_expect_nothing(&world);
+	pass(1);
+	assert_int_equal(world_expect(&world, 0, "OVERTAKE")->fd, last->fd);
+}
+
+static int setup(void **state)
+{
+	world_open(&world, (struct locker_client_options){0});
+	for (size_t i = 0; i < LOCKS; i++) {
+		const struct locker_lock_options options = {
+			.key = {.data = &"abcd"[i], .bytes = 1}, .ttl_ms = TTL_MS};
+
+		assert_int_equal(locker_lock_new(world.client, &options, &locks[i]), LOCKER_OK);
+		assert_int_equal(locker_acquire_async(locks[i], 0, heard_fn, &heard[i]), LOCKER_OK);
+		last = world_expect_start(&world, 0, "LOCK");
+		say(GRANT("7", "2999"));
+	}
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		world.nodes[i].shardinfo = "%1\r\n$8\r\novertake\r\n:1\r\n";
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	for (size_t i = 0; i < LOCKS; i++)
+		locker_lock_free(locks[i]);
+	world_close(&world);
+	return 0;
+}
+
+static void assert_each_has_its_answer(void)
+{
+	for (size_t i = 0; i < LOCKS; i++) {
+		assert_int_equal(heard[i].calls, 1);
+		assert_int_equal(heard[i].reply.valid_ms, 2990 + i);
+	}
+}
+
+static void others_are_extended_beside_a_slow_key(void **state)
+{
+	ask_to_overtake();
+	say(PUSHED("3", GRANT("7", "2993")) PUSHED("1", GRANT("7", "2991")));
+	say(PUSHED("4", "+OK\r\n") PUSHED("2", GRANT("7", "2992")));
+	assert_int_equal(heard[0].calls, 0);
+	assert_int_equal(heard[3].calls, 1);
+	say(GRANT("7", "2990"));
+	assert_each_has_its_answer();
+}
+
+static void distance_counts_from_the_first_unanswered_request(void **state)
+{
+	ask_to_overtake();
+	say(PUSHED("1", GRANT("7", "2991")) GRANT("7", "2990"));
+	say(PUSHED("1", GRANT("7", "2993")) GRANT("7", "2992") "+OK\r\n");
+	assert_each_has_its_answer();
+}
+
+static void asks_once_for_each_hold_up(void **state)
+{
+	ask_to_overtake();
+	pass(OVERTAKE_MS);
+	world_expect_nothing(&world);
+	for (size_t i = 0; i < LOCKS; i++)
+		say(GRANT("7", "2999"));
+	say("-ERR unknown command 'OVERTAKE'\r\n");
+	ask_to_overtake();
+}
+
+static void second_answer_to_one_request_ends_the_connection(void **state)
+{
+	ask_to_overtake();
+	say(PUSHED("1", GRANT("7", "2991")) PUSHED("1", GRANT("7", "2991")));
+	assert_int_equal(heard[2].calls, 0);
+	world_expect_start(&world, 1, "EXTEND a");
+	world_expect_start(&world, 1, "EXTEND c");
+	world_expect_start(&world, 1, "EXTEND d");
+	world_expect_nothing(&world);
+}
+
+static void older_node_is_not_asked(void **state)
+{
+	world.nodes[0].shardinfo = NULL;
+	extend_all();
+	pass(OVERTAKE_MS);
+	world_expect_nothing(&world);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(others_are_extended_beside_a_slow_key),
+		TEST(distance_counts_from_the_first_unanswered_request),
+		TEST(asks_once_for_each_hold_up),
+		TEST(second_answer_to_one_request_ends_the_connection),
+		TEST(older_node_is_not_asked),
+	};
+	return cmocka_run_group_tests_name("locker_overtake", tests, NULL, NULL);
+}
