@@ -133,7 +133,12 @@ LOCKER_API enum locker_outcome locker_node_free(struct locker_node *node);
 /* ---- Commands ----
  * As locker_call() and locker_submit(), with the differences told above; reply->attempts is 1. Of a
  * LOCK, UPDATE or EXTEND, left_ms is counted from before the call on this machine's clocks.
- * Commands under way at the same time are carried out in any order. */
+ * Commands under way at the same time are carried out in any order.
+ * Calls queue for the thread of their key: 1 MiB, some 5,000 calls with short keys and values.
+ * EXTEND and RELEASE have four times that room. A callback that hears LOCKER_LIMIT must return
+ * before it tries again, for its own thread may be the one to make room. A caller that loses the
+ * CPU while it queues holds up later calls, extensions too: do not call from threads of low
+ * priority. */
 
 /* Ask and wait for the answer. LOCKER_CLOSED: the node was stopped meanwhile; it may or may not
  * have taken effect; or it does not run, and nothing was done. LOCKER_LIMIT: also where more calls

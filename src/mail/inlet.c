@@ -68,7 +68,7 @@ static size_t record_bytes(size_t body_bytes)
 /* ---- writers ---- */
 
 /* Take room for @total bytes in one piece; *ret: where it begins. */
-static int take_room(struct inlet *in, size_t total, uint64_t *ret)
+static int take_room(struct inlet *in, size_t total, size_t most_bytes, uint64_t *ret)
 {
 	uint64_t tail = atomic_load_explicit(&in->tail, memory_order_relaxed);
 	for (;;) {
@@ -79,7 +79,7 @@ static int take_room(struct inlet *in, size_t total, uint64_t *ret)
 		/* With the release of the reader: what it gave back, it has cleared. */
 		uint64_t head = atomic_load_explicit(&in->head, memory_order_acquire);
 		bool stale = head > tail; /* others went on meanwhile */
-		if (!stale && tail + skip + total - head > in->ring_bytes)
+		if (!stale && tail + skip + total - head > most_bytes)
 			return -ENOBUFS;
 		if (stale) {
 			tail = atomic_load_explicit(&in->tail, memory_order_relaxed);
@@ -97,13 +97,18 @@ static int take_room(struct inlet *in, size_t total, uint64_t *ret)
 
 int inlet_put(struct inlet *in, const struct bytes *parts, unsigned n)
 {
+	return inlet_put_within(in, parts, n, in->ring_bytes);
+}
+
+int inlet_put_within(struct inlet *in, const struct bytes *parts, unsigned n, size_t most_bytes)
+{
 	size_t bytes = 0;
 	for (unsigned i = 0; i < n; i++)
 		bytes += parts[i].len;
 	size_t total = record_bytes(bytes);
-	CHECK(bytes > 0 && total <= in->ring_bytes / 4);
+	CHECK(bytes > 0 && total <= most_bytes / 4 && most_bytes <= in->ring_bytes);
 	uint64_t at = 0;
-	int r = take_room(in, total, &at);
+	int r = take_room(in, total, most_bytes, &at);
 	if (r != 0)
 		return r;
 	struct record *rec = record_at(in, at);

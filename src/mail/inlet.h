@@ -22,6 +22,8 @@ void inlet_free(struct inlet *in);
 /* Put one record, made of these parts; the first one is 8-byte aligned for its reader. 0: there,
  * and the reader is to be woken if it sleeps; -ENOBUFS: full; -EPIPE: closed. Does not wait. */
 int inlet_put(struct inlet *in, const struct bytes *parts, unsigned n);
+/* The same, but it counts as full beyond @most_bytes: the rest is kept for other records. */
+int inlet_put_within(struct inlet *in, const struct bytes *parts, unsigned n, size_t most_bytes);
 
 /* ---- the reader ---- */
 /* Note how far the records are whole now: inlet_next() goes no further. */

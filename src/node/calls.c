@@ -227,7 +227,9 @@ static enum locker_outcome ask(struct locker_node *node, const struct locker_com
 	struct shard_thread *t = thread_of(n, call.op.hash);
 	const struct bytes parts[] = {
 		bytes_of(&call, sizeof call), call.op.key, call.op.value, call.op.new_value};
-	int r = inlet_put(t->inlet, parts, sizeof parts / sizeof parts[0]);
+	bool by_holder = command->verb == LOCKER_EXTEND || command->verb == LOCKER_RELEASE;
+	int r = inlet_put_within(t->inlet, parts, sizeof parts / sizeof parts[0],
+		by_holder ? INLET_BYTES : INLET_COMMON_BYTES);
 	if (r == 0 && mailbox_rouse(mailbox_of(n->mesh, t->index)))
 		node_wake(n, t->index);
 	if (r == -ENOBUFS)

@@ -226,6 +226,11 @@ struct node {
 };
 
 /* A node in somebody's program: embed.c, and its calls in calls.c. */
+enum {
+	INLET_BYTES = 4 << 20,
+	INLET_COMMON_BYTES = 1 << 20, /* the rest is kept for holders */
+};
+
 enum life { LIFE_NEW, LIFE_STARTS, LIFE_RUNS, LIFE_STUCK, LIFE_ENDED };
 
 struct locker_node {

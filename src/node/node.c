@@ -18,7 +18,6 @@
 
 enum {
 	MAIL_RING_BYTES = 1 << 20,
-	INLET_BYTES = 1 << 20,
 	/* File descriptors besides clients: standard ones, state file, control thread, handshakes,
 	 * and room for listeners that other libraries of the process may want. */
 	FDS_FIXED = 64 + PEERING_POLL_MAX,

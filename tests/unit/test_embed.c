@@ -156,6 +156,10 @@ static void flood(void *context, const struct locker_reply *r)
 	while ((outcome = locker_node_submit(h->node, &k, hear, h)) == LOCKER_OK)
 		sent++;
 	assert_int_equal(outcome, LOCKER_LIMIT);
+	/* Danger: a crowd of other calls costs a holder its lock. */
+	const struct locker_command extend = command(LOCKER_EXTEND, "k", "v");
+	for (unsigned i = 0; i < 10000; i++, sent++)
+		assert_int_equal(locker_node_submit(h->node, &extend, hear, h), LOCKER_OK);
 	atomic_store(&h->sent, sent);
 }
 
@@ -170,7 +174,7 @@ static void test_embed_full_inlet(void **state)
 		assert_true(ms < PATIENCE_MS);
 		pause_a_little();
 	}
-	assert_true(atomic_load(&h.sent) > 1000);
+	assert_true(atomic_load(&h.sent) > 10000 + 1000);
 	until_all(&h, atomic_load(&h.sent));
 	assert_int_equal(call(h.node, LOCKER_READ, "k", NULL), LOCKER_OK);
 	assert_int_equal(locker_node_free(h.node), LOCKER_OK);
