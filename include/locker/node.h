@@ -113,7 +113,8 @@ LOCKER_API enum locker_outcome locker_node_reload(struct locker_node *node);
 /* Tell it to stop, and do not wait for that: it ends what clients wait for, finishes what it was
  * asked before, and closes its ports, within 2 seconds where nothing is slow. Until then it refuses
  * new locks, and still takes LOCKER_RELEASE. An idle node ends at once, so release before you stop.
- * Locks that are held stay held, at the other nodes. A signal handler may call this.
+ * Locks that are held stay held, at the other nodes. A signal handler may call this; in a
+ * child of the process that started the node it does nothing.
  * Stopping twice, or before the start, is fine; it cannot be started again. */
 LOCKER_API void locker_node_stop(struct locker_node *node);
 

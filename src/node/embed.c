@@ -156,6 +156,7 @@ enum locker_outcome locker_node_start(struct locker_node *node, char *why, size_
 		outcome = LOCKER_MEMORY;
 	} else {
 		node->life = LIFE_STARTS;
+		node->started_by = getpid();
 		while (node->life == LIFE_STARTS)
 			(void)pthread_cond_wait(&node->moved, &node->lock);
 		/* It may have ended since: then the end is for locker_node_wait() to tell. */
@@ -188,7 +189,8 @@ enum locker_outcome locker_node_reload(struct locker_node *node)
 
 void locker_node_stop(struct locker_node *node)
 {
-	if (node == NULL)
+	/* A child shares stop_fd, and may have inherited a signal handler that calls this. */
+	if (node == NULL || (node->started_by != 0 && node->started_by != getpid()))
 		return;
 	node->told = true;
 	(void)eventfd_write(node->stop_fd, 1);

@@ -246,6 +246,7 @@ struct locker_node {
 	pthread_cond_t moved;
 	enum life life;
 	_Atomic bool reload_wanted; /* it may be asked for while the node starts */
+	_Atomic pid_t started_by;   /* 0: not started; read without the lock */
 	_Atomic bool told;          /* to stop; read without the lock, too */
 	bool stuck_said;
 	int result; /* of the start, then of the run: 0 or -errno */

@@ -635,6 +635,24 @@ static void test_embed_look_while_others_lock(void **state)
 	assert_int_equal(locker_node_free(node), LOCKER_OK);
 }
 
+/* A child inherits the signal handler that stops the node. */
+static void test_embed_stop_in_a_child_leaves_the_parent_running(void **state)
+{
+	(void)state;
+	struct locker_node *node = start_alone();
+	pid_t child = fork();
+	if (child == 0) {
+		locker_node_stop(node);
+		_exit(0);
+	}
+	assert_int_equal(waitpid(child, NULL, 0), child);
+	for (int i = 0; i < 50; i++) {
+		assert_int_equal(call(node, LOCKER_READ, "k", NULL), LOCKER_NONE);
+		pause_a_little();
+	}
+	assert_int_equal(locker_node_free(node), LOCKER_OK);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -652,6 +670,7 @@ int main(void)
 		cmocka_unit_test(test_embed_a_node_that_gives_up),
 		cmocka_unit_test(test_embed_look_ends_with_the_lease),
 		cmocka_unit_test(test_embed_look_while_others_lock),
+		cmocka_unit_test(test_embed_stop_in_a_child_leaves_the_parent_running),
 	};
 	return cmocka_run_group_tests_name("embed", tests, NULL, NULL);
 }
