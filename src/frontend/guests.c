@@ -23,7 +23,8 @@ struct stay {
 struct guests {
 	struct stay *stays; /* as many as there may be operations; touched as needed */
 	uint32_t max, touched, used, free;
-	bool told;   /* of the stop */
+	uint64_t last_calls; /* inlet_end(), when it was told */
+	bool told;           /* of the stop */
 	bool ending; /* the node stops: waits were ended, and only a RELEASE is still taken */
 	bool closed; /* nothing runs any more */
 };
@@ -160,10 +161,12 @@ bool guests_drain(struct shard *s)
 	struct guests *g = s->guests;
 	if (g == NULL)
 		return true;
-	/* A call may have come between the look at the inlet and that at the mail. */
-	bool just_told = !g->told;
+	/* A call may have come between the look at the inlet and that at the mail, or stand behind
+	 * one that is not whole yet. */
+	if (!g->told)
+		g->last_calls = inlet_end(s->cfg.inlet);
 	g->told = true;
-	if (just_told && inlet_has_news(s->cfg.inlet))
+	if (!inlet_has_passed(s->cfg.inlet, g->last_calls))
 		return false;
 	bool began = g->ending;
 	g->ending = true;

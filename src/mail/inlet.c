@@ -178,6 +178,16 @@ bool inlet_has_news(const struct inlet *in)
 	return atomic_load_explicit(&record_at(in, in->next)->bytes, memory_order_acquire) != 0;
 }
 
+uint64_t inlet_end(const struct inlet *in)
+{
+	return atomic_load_explicit(&in->tail, memory_order_relaxed) & ~CLOSED;
+}
+
+bool inlet_has_passed(const struct inlet *in, uint64_t end)
+{
+	return in->next >= end;
+}
+
 void inlet_close(struct inlet *in)
 {
 	uint64_t end = atomic_fetch_or_explicit(&in->tail, CLOSED, memory_order_relaxed) & ~CLOSED;

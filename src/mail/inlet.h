@@ -32,5 +32,8 @@ void inlet_collect(struct inlet *in);
 const void *inlet_next(struct inlet *in, size_t *ret_bytes);
 /* There is a record that was not taken. */
 bool inlet_has_news(const struct inlet *in);
+/* Where the records end that writers have begun, whole or not; and has the reader got there? */
+uint64_t inlet_end(const struct inlet *in);
+bool inlet_has_passed(const struct inlet *in, uint64_t end);
 /* Take no more. Waits for writers that are about to finish theirs, and collects these. */
 void inlet_close(struct inlet *in);

@@ -1,6 +1,8 @@
 /* The loop of a shard: control mail, ticks, the ballot ceiling and the stop. */
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <sys/mman.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -188,6 +190,47 @@ static void only_masters_reserve_ballots_ahead_and_once(void **state)
 	}
 }
 
+static struct node stopping;
+
+/* The caller has taken its room in the inlet, and stands at the first byte of its record. */
+static void stop_inside_a_call(int number, siginfo_t *fault, void *context)
+{
+	(void)number;
+	(void)context;
+	uint8_t *at = fault->si_addr;
+	control_mail(&stopping, 0, MAIL_DRAIN, "", 0);
+	node_loops(&stopping, 5);
+	(void)mprotect(at - (uintptr_t)at % 4096, 1, PROT_READ);
+}
+
+/* Danger: releases that were accepted behind that caller never run, and their keys stay shut. */
+static void test_shard_stop_waits_for_a_caller_that_is_queueing(void **state)
+{
+	(void)state;
+	struct sigaction before,
+		stop = {.sa_sigaction = stop_inside_a_call, .sa_flags = SA_SIGINFO};
+	struct guest_call *call = mmap(
+		NULL, sizeof *call, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	struct bytes record = bytes_of(call, sizeof *call);
+	char none;
+	*call = (struct guest_call){.guest.answer = guest_hears, .op.kind = OP_RELEASE};
+	node_init(&stopping, 1, 1);
+	struct shard *s = stopping.thread[0].shard;
+	struct inlet *inlet = s->cfg.inlet = inlet_new(1 << 16);
+	s->cfg.engine.max_ops = 1;
+	s->clients->gone = true;
+	assert_true(guests_init(s));
+	assert_int_equal(mprotect(call, sizeof *call, PROT_NONE), 0);
+	assert_int_equal(sigaction(SIGSEGV, &stop, &before), 0);
+	assert_int_equal(inlet_put(inlet, &record, 1), 0);
+	assert_int_equal(sigaction(SIGSEGV, &before, NULL), 0);
+	assert_true(s->draining);
+	assert_false(control_reads(&stopping, MAIL_DRAINED, &none, 0));
+	node_fini(&stopping);
+	inlet_free(inlet);
+	assert_int_equal(munmap(call, sizeof *call), 0);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
@@ -199,6 +242,7 @@ int main(void)
 		T(test_shard_bounds_ticks_and_wakes_sleepers),
 		T(test_shard_closes_frames_begun_after_work),
 		T(only_masters_reserve_ballots_ahead_and_once),
+		cmocka_unit_test(test_shard_stop_waits_for_a_caller_that_is_queueing),
 	};
 	log_set_level(LOG_ERROR);
 	return cmocka_run_group_tests_name("shard_loop", tests, NULL, NULL);
