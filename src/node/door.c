@@ -68,6 +68,7 @@ struct door {
 	_Atomic bool stop, reload, expect;
 	pthread_mutex_t lock; /* over the arrivals */
 	struct list arrivals;
+	_Atomic unsigned n_arrivals;
 
 	/* The thread's. */
 	struct io_clock clock;
@@ -159,7 +160,8 @@ static void begin(struct door *d, int fd, int shard)
 static void accept_one(struct door *d, unsigned port)
 {
 	struct shake *silent = list_empty(&d->unused) ? find_silent(d) : NULL;
-	if (list_empty(&d->unused) && silent == NULL) {
+	/* The control thread takes no arrivals while it waits for a disk. */
+	if ((list_empty(&d->unused) && silent == NULL) || d->n_arrivals >= DOOR_SHAKES_MAX) {
 		d->accept_at = d->now.mclk + FULL_AGAIN_MS * MS;
 		return;
 	}
@@ -274,6 +276,7 @@ static void through(struct door *d, struct shake *s)
 	count(&d->cfg.counts->done);
 	(void)pthread_mutex_lock(&d->lock);
 	list_add_tail(&d->arrivals, &a->all);
+	d->n_arrivals++;
 	(void)pthread_mutex_unlock(&d->lock);
 	d->cfg.wake(d->cfg.arg);
 }
@@ -457,6 +460,7 @@ bool door_next(struct door *d, struct door_arrival *ret)
 	if (!list_empty(&d->arrivals)) {
 		a = container_of(d->arrivals.next, struct arrival, all);
 		list_remove(&a->all);
+		d->n_arrivals--;
 	}
 	(void)pthread_mutex_unlock(&d->lock);
 	if (a == NULL)

@@ -246,6 +246,8 @@ if openssl.found()
         include_directories: inc), suite: 'unit', timeout: 120, depends: certs, env: {'LOCKER_TEST_CERTS': meson.current_build_dir()})
     test('embed_tls', executable('test_embed_tls', 'test_embed_tls.c', dependencies: [cmocka, liblockernode_inside_dep, threads],
         include_directories: inc), suite: 'unit', timeout: 120, depends: certs, env: {'LOCKER_TEST_CERTS': meson.current_build_dir()})
+    test('door', executable('test_door', 'test_door.c', dependencies: [cmocka, node_dep], include_directories: inc),
+        suite: 'unit', timeout: 120, depends: certs, env: {'LOCKER_TEST_CERTS': meson.current_build_dir()})
     test('peering', executable('test_peering', 'test_peering.c', 'strangers.c', dependencies: [cmocka, node_dep], include_directories: inc),
         suite: 'unit', timeout: 120)
     test('tls_nodes', executable('test_tls_nodes', 'test_tls_nodes.c', dependencies: [cmocka, tls_dep], include_directories: inc),
