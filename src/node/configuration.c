@@ -353,6 +353,11 @@ static void begin_change(
 		answer_plan(n, shard, q->tag, &t);
 		return;
 	}
+	if (n->failure_said_at != 0) {
+		answer(n, shard, q->tag,
+			"NOTREADY this node cannot write its state file: ask another master");
+		return;
+	}
 	if (check_names(n, why, sizeof why) != 0 ||
 		members_set(n->members, now->mclk, &t, why, sizeof why) != 0) {
 		answer(n, shard, q->tag, why);

@@ -34,8 +34,8 @@ static void log_unwritten(const struct node *n, int error)
 	if (error == -ENOENT)
 		log_removed(n);
 	else
-		log_error("cannot write %s: %s; trying every second, new locks and changes of the "
-			  "cluster wait for it",
+		log_error("cannot write %s: %s; trying every second. New locks wait for it; after "
+			  "a change of the members, extensions here do, too",
 			n->file.path, strerror(-error));
 }
 

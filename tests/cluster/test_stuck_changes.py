@@ -25,6 +25,15 @@ class WaysOut(TestCase):
             agreed([one, three, four], (1, 3, 4))
             self.assertEqual(keeper.wrong(four), [])
 
+    def test_a_master_with_a_full_disk_sends_the_operator_to_another(self) -> None:
+        """Danger: it blames the other masters, and advises a repetition that never works."""
+        with Cluster(3, **OPTIONS) as cluster:
+            cluster[1].break_disk()
+            self.assertEqual(cluster.set_nodes_at_last((2, 3), by=cluster[2]), b"OK")
+            with cluster[1].client() as client:
+                eventually(lambda: b"state_file_errors:0" not in client.cmd("INFO"), "it has noticed")
+            self.assertIn("cannot write its state file: ask another master", str(cluster.set_nodes((2, 3))))
+
     def test_a_longer_lease_finishes_a_half_made_removal(self) -> None:
         """Danger: a master is gone without a word, and the next restart takes the majority."""
         with Cluster(3, **OPTIONS) as cluster:
