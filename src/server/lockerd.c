@@ -1,4 +1,5 @@
 /* lockerd: one node of a lock store. Exit status 0 stopped by a signal, 1 cannot run, 2 usage. */
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -38,6 +39,20 @@ static void raise_open_files(void)
 	}
 }
 
+/* Whatever the log level: scripts wait for it. A full pipe delays the line, but not the exit. */
+static void say_ready(struct locker_node *node)
+{
+	enum { LOOK_MS = 100 };
+	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+	struct locker_node_view unused;
+	char line[512];
+	node_ready_line(node, line, sizeof line);
+	while (poll(&room, 1, LOOK_MS) == 0)
+		if (locker_node_look(node, locker_text("any"), &unused) == LOCKER_CLOSED)
+			return;
+	(void)fprintf(stderr, "%s\n", line);
+}
+
 static int serve(struct locker_node *node)
 {
 	char why[1024] = "";
@@ -47,10 +62,7 @@ static int serve(struct locker_node *node)
 		(void)notify_say("STATUS=%s", why);
 		return complain(outcome == LOCKER_CLOSED ? 0 : EXIT_CANNOT_RUN, why);
 	}
-	/* Whatever the log level: scripts wait for it. */
-	char line[512];
-	node_ready_line(node, line, sizeof line);
-	(void)fprintf(stderr, "%s\n", line);
+	say_ready(node);
 	outcome = locker_node_wait(node, NULL, 0);
 	/* A thread that does not end has the node's memory: there is no tidy way out left. */
 	if (outcome == LOCKER_TIMEOUT)

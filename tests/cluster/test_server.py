@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """The program lockerd as those treat it who keep it alive: its options, limits and signals."""
+import fcntl
 import os
 import re
 import signal
 import subprocess
 import tempfile
 
-from harness import LOCKERD, Cluster, RespError, TestCase, as_map, eventually, main
+from harness import LOCKER_CLI, LOCKERD, Cluster, RespError, TestCase, as_map, eventually, main
 
 
 def check(*words):
@@ -150,6 +151,17 @@ class Signals(TestCase):
             self.assertEqual(opened, {node.log_path}, "nothing keeps the old file")
             with node.client() as client:
                 self.assertIsInstance(client.cmd("LOCK", "k", "v", 1000), list)
+
+    def test_a_node_whose_log_pipe_is_full_from_the_start_can_be_stopped(self) -> None:
+        unread, log = os.pipe()
+        self.addCleanup(os.close, unread)
+        self.addCleanup(os.close, log)
+        os.write(log, b"x" * fcntl.fcntl(log, fcntl.F_GETPIPE_SZ))
+        with Cluster(1, start=False) as cluster:
+            cluster[1].spawn(preexec=lambda: os.dup2(log, 2))
+            ask = [LOCKER_CLI, "--node", cluster[1].address, "nodes"]
+            eventually(lambda: subprocess.run(ask, capture_output=True, check=False).returncode == 0, "it serves")
+            self.assertEqual(cluster[1].terminate(), 0)
 
     def test_level_of_messages(self):
         with Cluster(1) as cluster:
