@@ -430,7 +430,8 @@ int hold_run(const struct hold_wish *w, bool *ret_again)
 	if (r < 0)
 		return fail_to_start(&h, r);
 	int status = serve(&h);
-	holder_end(&h.holder);
+	if (!holder_end(&h.holder) && !h.lost)
+		say(&h, "may stay held until its lease ends", "no node has confirmed the release");
 	write_unsaid(&h);
 	unblock_all(&h);
 	close(h.signal_fd);

@@ -264,12 +264,12 @@ void holder_forget_at_least(struct holder *h)
 	locker_lock_hold_at_least(h->lock, 0);
 }
 
-void holder_end(struct holder *h)
+bool holder_end(struct holder *h)
 {
 	struct instant begun = instant_now();
 	struct pollfd news = {.fd = h->news_fd, .events = POLLIN};
 	int64_t left_ms = RELEASE_MS;
-	bool released = !h->lock;
+	bool released = !h->lock, confirmed = true;
 
 	if (h->lock && h->state == HOLDER_HOLDS)
 		released = locker_release_async(h->lock, on_reply, h) != LOCKER_OK;
@@ -278,6 +278,8 @@ void holder_end(struct holder *h)
 		(void)!read(h->news_fd, &(uint64_t){0}, sizeof(uint64_t));
 		pthread_mutex_lock(&h->mutex);
 		released = h->replied;
+		confirmed = released && (h->outcome == LOCKER_OK || h->outcome == LOCKER_NOTFOUND ||
+						h->outcome == LOCKER_NOTOWNER);
 		pthread_mutex_unlock(&h->mutex);
 		left_ms = RELEASE_MS - elapsed_ns(begun) / NS_PER_MS;
 	}
@@ -285,4 +287,5 @@ void holder_end(struct holder *h)
 	(void)locker_client_free(h->client);
 	pthread_mutex_destroy(&h->mutex);
 	close(h->news_fd);
+	return confirmed;
 }

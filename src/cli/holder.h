@@ -66,5 +66,6 @@ bool holder_seek_again(struct holder *h);
 int64_t lease_left_ns(const struct lease *l);
 /* The job was not done, so another may do it at once. */
 void holder_forget_at_least(struct holder *h);
-/* Stop waiting, or give the lock back. Takes a few seconds at most. */
-void holder_end(struct holder *h);
+/* Stop waiting, or give the lock back. Takes a few seconds at most. False: no node has confirmed
+ * the release. */
+bool holder_end(struct holder *h);

@@ -584,6 +584,17 @@ class Failures(Runs, TestCase):
         self.cluster = Cluster(n, attempt_time=500, **options)
         self.addCleanup(self.cluster.abandon)
 
+    def test_a_release_that_fails_is_told(self) -> None:
+        """Danger: the next job is refused for a lease, and no log says why."""
+        self.cluster_of(1)
+        process = self.spawn("run", self.key, "--ttl", "50s", "--", "sh", "-c", "echo; read line; exit 7",
+                             stdin=subprocess.PIPE)
+        process.stdout.readline()
+        self.cluster[1].kill()
+        done = self.end(process)
+        self.assertRun(done, 7)
+        self.assertIn(b"may stay held until its lease ends", done[2])
+
     def check_gone_before_the_next(self, process, diary):
         """All nodes stand still. The command has to be gone before another can be granted."""
         done = self.end(process)
