@@ -15,6 +15,8 @@
  *	if (locker_node_new(&options, &node, why, sizeof why) != LOCKER_OK ||
  *		locker_node_start(node, why, sizeof why) != LOCKER_OK)
  *		return complain(why);
+ *	for (int i = 0; i < 600 && !locker_node_ready(node); i++)
+ *		usleep(100000);
  *	if (locker_node_call(node, &lock, &reply) == LOCKER_OK)
  *		work_until(reply.left_ms, reply.token);
  *	locker_node_free(node);

@@ -309,7 +309,8 @@ static void report_resync(struct node *n, const struct clocks *now)
 	log_info("resync: %u of %u slots vote, %llu leases here, %llu being taken over%s%s",
 		p.slots_voting, n->cfg.slots, (unsigned long long)p.leases,
 		(unsigned long long)p.staged,
-		p.full != 0 ? ", NO ROOM for more (raise --max-leases)" : "", latest);
+		p.full != 0 ? ", NO ROOM for more (raise --max-leases or --max-memory)" : "",
+		latest);
 }
 
 /* While others tell what they know there is more of it every moment. */

@@ -94,8 +94,16 @@ static int run(struct locker_node *node, const char *name, long turns)
 		(void)fprintf(stderr, "%s\n", why);
 		return 1;
 	}
-	while (!locker_node_ready(node))
+	while (!locker_node_ready(node)) {
+		struct locker_node_view view;
+
+		if (locker_node_look(node, locker_text(name), &view) == LOCKER_CLOSED) {
+			(void)locker_node_wait(node, why, sizeof why);
+			(void)fprintf(stderr, "%s\n", why);
+			return 1;
+		}
 		pause_ms(STEP_MS);
+	}
 	printf("ready\n");
 	if (!read_line())
 		return 0;
