@@ -342,6 +342,7 @@ struct conn {
 	struct list *standing; /* a table of STANDING_LISTS; NULL: nothing ever stands here */
 	size_t load;           /* requests on it */
 	uint64_t requests_sent;
+	struct instant served;     /* the latest write that has succeeded here was sent then */
 	uint64_t overtaken_before; /* serial of the last OVERTAKE; 0: there was none */
 	struct request *overtaken; /* in sent, before the last one that has overtaken; or NULL */
 	struct timer timer;        /* of the dial; once it is ready, of overtake_watch() */

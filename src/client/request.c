@@ -328,6 +328,9 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	if (has_waited)
 		r->refusals = 0;
 	r->moved |= reply.outcome == LOCKER_NOTREADY && (r->stands || has_waited);
+	if (reply.outcome == LOCKER_OK && changes(r) &&
+		r->sent_at.boot_ns > r->conn->served.boot_ns)
+		r->conn->served = r->sent_at;
 	if (r->raw)
 		raw_replied(c, r, &reply);
 	if (reply.outcome == LOCKER_BUSY && r->gives_up && r->busy_repeats < BUSY_REPEATS &&

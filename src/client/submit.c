@@ -39,6 +39,34 @@ static void finish_early(struct locker_client *c, struct request *r, struct lock
 		done(c, r, reply);
 }
 
+/* A write that was sent after @r has succeeded, so the key of @r is slow, and not the node. The
+ * patience with the node counts from that write. */
+static int64_t patience_earned_ns(const struct locker_client *c, const struct request *r)
+{
+	if (!r->on_wire || r->conn->lane >= LANE_PULSE ||
+		r->conn->served.boot_ns <= r->sent_at.boot_ns)
+		return 0;
+	int64_t ns = r->answer_ns - instant_between_ns(r->conn->served, c->now);
+	int64_t most_ns = c->answer_ns - instant_between_ns(r->sent_at, c->now);
+
+	return ns < most_ns ? ns : most_ns;
+}
+
+/* One thread of the node may hang while the others serve, so some time stays for the next node.
+ * An update is repeated after its end. */
+static bool wait_longer(struct locker_client *c, struct request *r)
+{
+	int64_t at_ns = c->now_ns + patience_earned_ns(c, r);
+	bool is_last_chance = !r->unwanted && (!r->updates_lock || r->is_repeat);
+	int64_t last_ns = is_last_chance ? r->end_ns - r->answer_ns / 2 : r->end_ns;
+
+	if (at_ns > last_ns)
+		at_ns = last_ns;
+	if (at_ns > c->now_ns)
+		timer_set(&c->timers, &r->timer, at_ns);
+	return at_ns > c->now_ns;
+}
+
 /* Earlier tries may have used up the time of a request that keeps a lock. That says nothing of this
  * node, whose connection keeps other locks, too. Returns the time that the node still has. */
 static int64_t patience_owed_ns(const struct locker_client *c, const struct request *r)
@@ -46,9 +74,11 @@ static int64_t patience_owed_ns(const struct locker_client *c, const struct requ
 	bool keeps = r->updates_lock || r->command.verb == LOCKER_EXTEND;
 	bool repeats = r->is_repeat || r->attempts > 1;
 
-	if (!r->on_wire || !keeps || !repeats || r->is_hedge || r->hedge)
+	if (!r->on_wire || !keeps || r->is_hedge || r->hedge)
 		return 0;
-	return r->answer_ns - instant_between_ns(r->sent_at, c->now);
+	int64_t earned_ns = patience_earned_ns(c, r);
+	return earned_ns > 0 || !repeats ? earned_ns
+					 : r->answer_ns - instant_between_ns(r->sent_at, c->now);
 }
 
 static void request_timeout(struct locker_client *c, struct timer *t)
@@ -60,6 +90,8 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 	int64_t owed_ns = patience_owed_ns(c, r);
 	char why[96];
 
+	if (wait_longer(c, r))
+		return;
 	(void)snprintf(why, sizeof why, "%.64s: no answer in time", c->nodes[conn->node].address);
 	if (over && owed_ns > 0) {
 		struct locker_reply reply;

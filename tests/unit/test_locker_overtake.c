@@ -133,6 +133,36 @@ static void older_node_is_not_asked(void **state)
 	world_expect_nothing(&world);
 }
 
+/* The release of the first lock stays unanswered, and the node serves a later extension. */
+static void serve_beside_a_slow_release(const char *answer)
+{
+	assert_int_equal(locker_release_async(locks[0], heard_fn, &heard[0]), LOCKER_OK);
+	world_expect_start(&world, 0, "RELEASE a");
+	pass(500);
+	extend(1);
+	pass(OVERTAKE_MS);
+	world_expect(&world, 0, "OVERTAKE");
+	say(PUSHED("2", "+OK\r\n"));
+	say(answer);
+}
+
+/* Danger: all locks go on at the next node, and that is the one that hangs. */
+static void slow_key_does_not_drive_the_others_from_a_good_node(void **state)
+{
+	serve_beside_a_slow_release(PUSHED("1", GRANT("7", "2999")));
+	pass(TTL_MS / 4 - OVERTAKE_MS - 1);
+	world_expect_nothing(&world);
+	pass(1);
+	world_expect_start(&world, 1, "RELEASE a");
+}
+
+static void answer_without_a_quorum_does_not_speak_for_the_node(void **state)
+{
+	serve_beside_a_slow_release(PUSHED("1", "-LIMIT x\r\n"));
+	pass(TTL_MS / 4 - OVERTAKE_MS - 500);
+	world_expect_start(&world, 1, "RELEASE a");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -143,6 +173,8 @@ int main(void)
 		TEST(asks_once_for_each_hold_up),
 		TEST(second_answer_to_one_request_ends_the_connection),
 		TEST(older_node_is_not_asked),
+		TEST(slow_key_does_not_drive_the_others_from_a_good_node),
+		TEST(answer_without_a_quorum_does_not_speak_for_the_node),
 	};
 	return cmocka_run_group_tests_name("locker_overtake", tests, NULL, NULL);
 }
