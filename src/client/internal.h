@@ -252,8 +252,10 @@ struct request *request_probe(struct conn *conn, enum locker_verb verb, request_
 void request_hedge(struct locker_client *c, struct request *r);
 /* In the background. No memory for that is no error: leases end by themselves. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token);
-/* The same, and the lease ends at @lease_end_ns, however long it was. Only for a value that no
- * other grant has: one that comes late would end the lease of that. */
+/* The same after a fault, on LANE_APART, and with the token of @of if that has one. */
+void request_release_apart(struct locker_client *c, const struct locker_command *of);
+/* In the background too, and the lease ends at @lease_end_ns, however long it was. Only for a value
+ * that no other grant has: one that comes late would end the lease of that. */
 void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t lease_end_ns,
 	int64_t answer_ns);
 void request_to_background(struct locker_client *c, struct request *r);

@@ -104,14 +104,22 @@ static void hear(struct locker_lock *l, struct hearer **hearer, enum locker_outc
 	to->hear(l->client, to, &changed);
 }
 
-/* A lock whose value may be the one or the other. */
-static void release_either(struct locker_client *c, const struct locker_command *update)
+static struct locker_command after_update(const struct locker_command *update)
 {
 	struct locker_command after = *update;
 
 	after.value = update->new_value;
-	request_release(c, &after, update->token);
-	request_release(c, update, update->token);
+	return after;
+}
+
+/* A lock whose value may be the one or the other. A node begins nothing behind the second release
+ * until the first has ended. */
+static void release_either(struct locker_client *c, const struct locker_command *update)
+{
+	struct locker_command after = after_update(update);
+
+	request_release_apart(c, &after);
+	request_release_apart(c, update);
 }
 
 /* The answer to a request whose lock is gone or freed: what it may have got is given back. By token
@@ -122,15 +130,21 @@ static void orphan_done(
 	bool value_is_unique = r->context != NULL;
 	bool unsure = reply->outcome == LOCKER_TIMEOUT || reply->outcome == LOCKER_UNKNOWN ||
 		      (reply->outcome == LOCKER_CLOSED && r->attempts > 0);
+	bool has_left_line = reply->outcome == LOCKER_TIMEOUT && !r->unsure;
+	struct locker_command after = after_update(&r->command);
 
 	if (r->command.verb == LOCKER_EXTEND)
 		request_release(c, &r->command, r->command.token);
+	else if (r->command.verb == LOCKER_UPDATE && reply->outcome == LOCKER_OK)
+		request_release(c, &after, after.token);
 	else if (r->command.verb == LOCKER_UPDATE)
 		release_either(c, &r->command);
 	else if (reply->outcome == LOCKER_OK)
 		request_release(c, &r->command, reply->token);
-	else if (unsure && value_is_unique)
+	else if (has_left_line && value_is_unique)
 		request_release(c, &r->command, 0);
+	else if (unsure && value_is_unique)
+		request_release_apart(c, &r->command);
 }
 
 static struct locker_command command_of(const struct locker_lock *l, enum locker_verb verb)

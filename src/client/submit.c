@@ -307,14 +307,24 @@ static void submit_in_background(struct locker_client *c, struct request like)
 		request_to_background(c, r);
 }
 
-/* Without a token it follows a LOCK that had no answer. */
-void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token)
+static void submit_release(
+	struct locker_client *c, const struct locker_command *of, uint64_t token, bool apart)
 {
 	struct locker_command release = {
 		.verb = LOCKER_RELEASE, .key = of->key, .value = of->value, .token = token};
-	struct request like = {.command = release, .apart = token == 0, .answer_ns = c->answer_ns};
+	struct request like = {.command = release, .apart = apart, .answer_ns = c->answer_ns};
 
 	submit_in_background(c, like);
+}
+
+void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token)
+{
+	submit_release(c, of, token, false);
+}
+
+void request_release_apart(struct locker_client *c, const struct locker_command *of)
+{
+	submit_release(c, of, of->token, true);
 }
 
 static bool has_key(const struct list *requests, struct locker_bytes key)

@@ -430,6 +430,40 @@ static void busy_release_of_a_freed_lock_is_repeated_three_times(void **state)
 	world_expect_nothing(&world);
 }
 
+/* Danger: the node begins nothing behind the second release until the first has ended. */
+static void releases_of_two_values_keep_apart_from_extensions(void **state)
+{
+	const struct fake_command *extension = extend();
+
+	answer(extension, granted);
+	const struct fake_command *asked = update();
+	locker_lock_free(lock);
+	lock = NULL;
+	answer(asked, "-BUSY x\r\n");
+	assert_int_not_equal(world_expect_start(&world, 0, "RELEASE k w")->fd, extension->fd);
+	assert_int_not_equal(world_expect_start(&world, 0, "RELEASE k")->fd, extension->fd);
+}
+
+static void freed_lock_whose_update_succeeds_is_released_once(void **state)
+{
+	const struct fake_command *asked = update();
+
+	locker_lock_free(lock);
+	lock = NULL;
+	answer(asked, granted);
+	(void)world_expect_start(&world, 0, "RELEASE k w");
+	world_expect_nothing(&world);
+}
+
+static void wait_that_is_given_up_costs_no_connection(void **state)
+{
+	int keeps = extend()->fd;
+
+	answer(free_a_waiter(), QUEUED("5"));
+	answer(world_expect(&world, 0, "CANCEL 5"), ":1\r\n");
+	assert_int_equal(world_expect_start(&world, 0, "RELEASE a")->fd, keeps);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -462,6 +496,9 @@ int main(void)
 		TEST(update_that_runs_out_of_time_does_not_blame_the_next_node),
 		TEST(releases_keep_apart_from_extensions_at_the_next_node),
 		TEST(release_after_an_unanswered_lock_keeps_apart_if_it_can),
+		TEST(releases_of_two_values_keep_apart_from_extensions),
+		TEST(freed_lock_whose_update_succeeds_is_released_once),
+		TEST(wait_that_is_given_up_costs_no_connection),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
