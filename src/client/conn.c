@@ -518,8 +518,9 @@ void conn_leave_node(const struct conn *conn)
 		return;
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *other = container_of(l, struct conn, link);
-		if (conn_is_at(other, &c->nodes[conn->node], &conn->peer) &&
-			other->state == CONN_READY && lane_is_direct(other->lane))
+		bool leaves = other->lane == LANE_APART || other->lane == LANE_REPEAT ||
+			      (other->state == CONN_READY && lane_is_direct(other->lane));
+		if (leaves && conn_is_at(other, &c->nodes[conn->node], &conn->peer))
 			retire(other);
 	}
 }

@@ -464,6 +464,16 @@ static void wait_that_is_given_up_costs_no_connection(void **state)
 	assert_int_equal(world_expect_start(&world, 0, "RELEASE a")->fd, keeps);
 }
 
+static void release_does_not_return_to_the_node_that_has_failed_it(void **state)
+{
+	answer(free_a_waiter(), "-UNKNOWN x\r\n");
+	(void)world_expect_start(&world, 0, "RELEASE a");
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 0, "RELEASE k");
+	pass(TTL_MS / 4);
+	(void)world_expect_start(&world, 1, "RELEASE k");
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -499,6 +509,7 @@ int main(void)
 		TEST(releases_of_two_values_keep_apart_from_extensions),
 		TEST(freed_lock_whose_update_succeeds_is_released_once),
 		TEST(wait_that_is_given_up_costs_no_connection),
+		TEST(release_does_not_return_to_the_node_that_has_failed_it),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
