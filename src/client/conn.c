@@ -266,6 +266,7 @@ static int try_address(struct conn *conn, const struct addrinfo *a)
 	conn->wants_write = true;
 	conn->peer_has_left = false;
 	conn->state = CONN_CONNECTING;
+	conn->dialled_ns = conn->client->now_ns;
 	return 0;
 }
 
@@ -306,7 +307,10 @@ static void hurry(struct conn *conn, const struct request *r)
 	int64_t half_ns = (r->end_ns - c->now_ns) / 2;
 	int64_t ns = r->answer_ns * (conn->failures < c->n_nodes ? 1 : PATIENCE_GROWTH);
 	int64_t at_ns = c->now_ns + (half_ns < ns ? half_ns : ns);
+	int64_t earliest_ns = conn->dialled_ns + c->fastest_dial_ns / 2 * 3;
 
+	if (at_ns < earliest_ns) /* no other node would be quicker */
+		at_ns = earliest_ns;
 	if ((tries_left(conn) <= 1 && !has_next_host(conn)) || at_ns >= conn->timer.at_ns)
 		return;
 	conn->hurried = true;

@@ -66,6 +66,8 @@ bool conn_greeted(struct conn *conn, const struct resp_value *v)
 	timer_cancel(&c->timers, &conn->timer);
 	conn->state = CONN_READY;
 	conn->ready_ns = c->now_ns;
+	if (c->fastest_dial_ns == 0 || c->now_ns - conn->dialled_ns < c->fastest_dial_ns)
+		c->fastest_dial_ns = c->now_ns - conn->dialled_ns + 1;
 	conn->next = NULL;
 	conn->failures = 0;
 	conn->slow = conn->cut_short = false;

@@ -94,8 +94,9 @@ struct locker_client {
 	bool driving; /* a thread is in drive() */
 	bool asleep;  /* and waits for events: wake him when a time was set */
 	int64_t sleep_until_ns;
-	int64_t spares_due_ns; /* of client_look_up_spares() */
-	bool calling;          /* a callback runs, on caller */
+	int64_t fastest_dial_ns; /* until the greeting; 0: there was none */
+	int64_t spares_due_ns;   /* of client_look_up_spares() */
+	bool calling;            /* a callback runs, on caller */
 	pthread_t caller;
 	const struct callback *called; /* only to be compared: it may be freed */
 
@@ -331,6 +332,7 @@ struct conn {
 	bool tls_wants_write; /* before it can read on */
 	size_t node;
 	size_t failures;
+	int64_t dialled_ns;
 	unsigned redials;       /* of the only address, because TCP got no answer */
 	int64_t ready_ns;       /* since when it is CONN_READY */
 	bool slow;              /* a node did not greet in the time it had: it gets more */

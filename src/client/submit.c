@@ -67,18 +67,20 @@ static bool wait_longer(struct locker_client *c, struct request *r)
 	return at_ns > c->now_ns;
 }
 
-/* Earlier tries may have used up the time of a request that keeps a lock. That says nothing of this
- * node, whose connection keeps other locks, too. Returns the time that the node still has. */
+/* Earlier tries or a dial may have used up the time of a request that keeps a lock. That says
+ * nothing of this node, whose connection keeps other locks, too. Returns the time that the node
+ * still has. */
 static int64_t patience_owed_ns(const struct locker_client *c, const struct request *r)
 {
 	bool keeps = r->updates_lock || r->command.verb == LOCKER_EXTEND;
-	bool repeats = r->is_repeat || r->attempts > 1;
+	bool may_be_late = !r->updates_lock || r->is_repeat || r->attempts > 1;
 
 	if (!r->on_wire || !keeps || r->is_hedge || r->hedge)
 		return 0;
 	int64_t earned_ns = patience_earned_ns(c, r);
-	return earned_ns > 0 || !repeats ? earned_ns
-					 : r->answer_ns - instant_between_ns(r->sent_at, c->now);
+	return earned_ns > 0 || !may_be_late
+		       ? earned_ns
+		       : r->answer_ns - instant_between_ns(r->sent_at, c->now);
 }
 
 static void request_timeout(struct locker_client *c, struct timer *t)

@@ -474,6 +474,48 @@ static void release_does_not_return_to_the_node_that_has_failed_it(void **state)
 	(void)world_expect_start(&world, 1, "RELEASE k");
 }
 
+/* A lock of 900 ms, taken at a node whose greeting has needed @dial_ms. Its first extension waits
+ * for the greeting on another connection. */
+static void begin_to_extend_far_away(int64_t dial_ms)
+{
+	struct locker_lock_options options = {
+		.key = locker_text("k"), .ttl_ms = 900, .extend = true};
+
+	teardown(NULL);
+	world_open(&world, (struct locker_client_options){0});
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	world.nodes[0].silent = true;
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_settle(&world);
+	pass(dial_ms);
+	world.nodes[0].silent = false;
+	answer(world_expect_start(&world, 0, "LOCK"), GRANT("7", "899"));
+	submit(LOCKER_READ, "busy"); /* so its connection is not borrowed */
+	(void)world_expect_start(&world, 0, "READ");
+	world.nodes[0].silent = true;
+	pass(300);
+}
+
+/* Danger: a dial by TLS takes three round trips, and is given up at one good node after another. */
+static void dial_has_the_time_that_the_fastest_one_took(void **state)
+{
+	begin_to_extend_far_away(240);
+	pass(240);
+	world_expect_nothing(&world);
+	pass(121);
+	(void)world_expect_start(&world, 1, "EXTEND k");
+}
+
+static void extension_that_has_waited_for_a_dial_does_not_blame_the_node(void **state)
+{
+	begin_to_extend_far_away(590);
+	pass(590);
+	world.nodes[0].silent = false;
+	int keeps = world_expect_start(&world, 0, "EXTEND k")->fd;
+	pass(20);
+	assert_int_equal(world_expect_start(&world, 0, "RELEASE k")->fd, keeps);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -510,6 +552,8 @@ int main(void)
 		TEST(freed_lock_whose_update_succeeds_is_released_once),
 		TEST(wait_that_is_given_up_costs_no_connection),
 		TEST(release_does_not_return_to_the_node_that_has_failed_it),
+		TEST(dial_has_the_time_that_the_fastest_one_took),
+		TEST(extension_that_has_waited_for_a_dial_does_not_blame_the_node),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
