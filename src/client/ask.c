@@ -7,6 +7,7 @@
 
 struct asker {
 	bool done;
+	pthread_cond_t heard;
 	struct answer *answer;
 	enum locker_outcome outcome;
 };
@@ -18,7 +19,7 @@ static void asker_done(struct locker_client *c, struct request *r, const struct 
 	asker->answer = raw_take_answer(r, reply);
 	asker->outcome = asker->answer ? reply->outcome : LOCKER_MEMORY;
 	asker->done = true;
-	pthread_cond_broadcast(&c->changed);
+	client_wake(c, &asker->heard);
 }
 
 struct listener {
@@ -71,7 +72,7 @@ static enum locker_outcome submit(
 enum locker_outcome locker_ask(
 	struct locker_client *client, const struct locker_words *words, struct locker_answer **ret)
 {
-	struct asker asker = {0};
+	struct asker asker = {.heard = PTHREAD_COND_INITIALIZER};
 
 	*ret = NULL;
 	client_lock(client);
@@ -79,7 +80,8 @@ enum locker_outcome locker_ask(
 					      ? LOCKER_USAGE
 					      : submit(client, words, asker_done, &asker);
 	if (outcome == LOCKER_OK) {
-		client_wait(client, &asker.done);
+		client_wait(client, &asker.done, &asker.heard);
+		pthread_cond_destroy(&asker.heard);
 		outcome = asker.outcome;
 	} else {
 		asker.answer = answer_new((struct bytes){0});

@@ -12,17 +12,19 @@ static void waiter_hear(
 	reply_copy(w->ret, reply);
 	w->outcome = reply->outcome;
 	w->done = true;
-	pthread_cond_broadcast(&c->changed);
+	client_wake(c, &w->heard);
 }
 
 void waiter_init(struct waiter *w, struct locker_reply *ret)
 {
-	*w = (struct waiter){.hearer.hear = waiter_hear, .ret = ret};
+	*w = (struct waiter){
+		.hearer.hear = waiter_hear, .heard = PTHREAD_COND_INITIALIZER, .ret = ret};
 }
 
 enum locker_outcome waiter_wait(struct locker_client *c, struct waiter *w)
 {
-	client_wait(c, &w->done);
+	client_wait(c, &w->done, &w->heard);
+	pthread_cond_destroy(&w->heard);
 	return w->outcome;
 }
 

@@ -196,7 +196,18 @@ static void stop_driving(struct locker_client *c)
 	pthread_cond_broadcast(&c->changed);
 }
 
-void client_wait(struct locker_client *c, const bool *done)
+/* Without a thread of the client, any caller may have to drive next, so all share one condition. */
+static pthread_cond_t *condition_of(struct locker_client *c, pthread_cond_t *own)
+{
+	return c->has_thread ? own : &c->changed;
+}
+
+void client_wake(struct locker_client *c, pthread_cond_t *own)
+{
+	pthread_cond_broadcast(condition_of(c, own));
+}
+
+void client_wait(struct locker_client *c, const bool *done, pthread_cond_t *own)
 {
 	while (!*done) {
 		if (c->driving || c->has_thread) {
@@ -205,7 +216,7 @@ void client_wait(struct locker_client *c, const bool *done)
 				break;
 			if (c->asleep && next_time(c) < c->sleep_until_ns)
 				wake(c);
-			pthread_cond_wait(&c->changed, &c->mutex);
+			pthread_cond_wait(condition_of(c, own), &c->mutex);
 			client_tick(c);
 			continue;
 		}
@@ -455,7 +466,7 @@ enum locker_outcome locker_client_free(struct locker_client *client)
 		return LOCKER_USAGE;
 	}
 	linger_begin(client);
-	client_wait(client, &client->given_back);
+	client_wait(client, &client->given_back, &client->changed);
 	timer_cancel(&client->timers, &client->linger);
 	client->closing = true;
 	wake(client);

@@ -136,8 +136,9 @@ void client_callback(struct locker_client *c, struct callback *cb);
 /* @cb will not run, and does not run any more, but for a caller that is inside it. */
 void client_wait_callback(struct locker_client *c, struct callback *cb);
 bool client_in_callback(const struct locker_client *c);
-/* Drive, or let others drive, until *@done. */
-void client_wait(struct locker_client *c, const bool *done);
+/* Drive, or let others drive, until *@done. Whoever sets that calls client_wake() with @own. */
+void client_wait(struct locker_client *c, const bool *done, pthread_cond_t *own);
+void client_wake(struct locker_client *c, pthread_cond_t *own);
 /* With all signals blocked: they are the program's, and its threads' to handle. 0 or -errno. */
 int thread_start(pthread_t *thread, void *(*run)(void *), void *context);
 /* As locker_client_new(), with other clocks. */
@@ -540,6 +541,7 @@ struct hearer {
 struct waiter {
 	struct hearer hearer;
 	bool done;
+	pthread_cond_t heard;
 	enum locker_outcome outcome;
 	struct locker_reply *ret;
 };

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -270,11 +271,55 @@ static void test_threads_that_drive_in_turn(void **state)
 	run(true);
 }
 
+static long sleeps;
+
+static void *sleeper_main(void *waiter)
+{
+	struct rusage used;
+
+	client_lock(client);
+	(void)waiter_wait(client, waiter);
+	client_unlock(client);
+	(void)getrusage(RUSAGE_THREAD, &used);
+	sleeps = used.ru_nvcsw;
+	return NULL;
+}
+
+/* Danger: hundreds of threads that wait for locks starve the thread that extends. */
+static void test_answer_wakes_only_its_own_caller(void **state)
+{
+	enum { CALLS = 500 };
+	const struct locker_command lock = {
+		.verb = LOCKER_LOCK, .key = locker_text("k"), .ttl_ms = LEASE_MS};
+	struct locker_reply reply;
+	struct waiter waiter;
+	pthread_t sleeper;
+	char nodes[32];
+
+	node_open();
+	(void)snprintf(nodes, sizeof nodes, "127.0.0.1:%d", node.port);
+	assert_int_equal(
+		locker_client_new(&(struct locker_client_options){.nodes = nodes}, &client),
+		LOCKER_OK);
+	waiter_init(&waiter, NULL);
+	assert_int_equal(pthread_create(&sleeper, NULL, sleeper_main, &waiter), 0);
+	for (int i = 0; i < CALLS; i++)
+		assert_int_equal(locker_call(client, &lock, &reply), LOCKER_OK);
+	client_lock(client);
+	waiter.hearer.hear(client, &waiter.hearer, &reply);
+	client_unlock(client);
+	pthread_join(sleeper, NULL);
+	assert_int_equal(locker_client_free(client), LOCKER_OK);
+	node_close();
+	assert_true(sleeps < CALLS / 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_threads_with_the_clients_own),
 		cmocka_unit_test(test_threads_that_drive_in_turn),
+		cmocka_unit_test(test_answer_wakes_only_its_own_caller),
 	};
 	return cmocka_run_group_tests_name("locker_threads", tests, NULL, NULL);
 }
