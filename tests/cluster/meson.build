@@ -2,7 +2,7 @@
 # they may run side by side, but those whose load would disturb the others run alone. The limits are
 # for what hangs: a test that a machine made begin anew has time for it.
 library_programs = []
-foreach t : ['lock_shell', 'many_locks']
+foreach t : ['lock_shell', 'many_locks', 'holders']
     library_programs += executable(t, t + '.c', dependencies: [liblocker_dep])
 endforeach
 # Somebody else's client; without it its tests are skipped.
@@ -29,6 +29,7 @@ foreach t : [
     ['tls_clients', 360, true, ['Crowds'], not openssl.found()],
     ['tls_clients', 360, true, ['Ports', 'Streams', 'OtherClients', 'ClientCertificates', 'Tickets', 'Start'],
         not openssl.found()],
+    ['single_faults', 360, true],
     ['bad_input', 360, true],
     ['cli', 360, true],
     ['failures', 360, true],

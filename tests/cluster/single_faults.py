@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""Many locks of liblocker, on real nodes that are some milliseconds apart, meet one fault. A majority is well all the
+time, so no holder may lose its lock, and no key may stay shut. A seed draws the cluster, the holders and the fault.
+
+The holders share connections: one slow answer holds up the others. Neither the simulator nor a test with one lock
+shows that. Environment, beside the harness': LIBRARY_PROGRAMS, the folder with the program `holders`."""
+import argparse
+import collections
+import dataclasses
+import json
+import os
+import random
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from harness import LOCKERD, Node, RespError, eventually
+from networks import ProxiedCluster
+from patience import Watch
+
+PROGRAMS = os.environ.get("LIBRARY_PROGRAMS", os.path.join(os.path.dirname(LOCKERD), "../../tests/cluster"))
+HABITS = ("keeps", "extends", "updates", "releases", "frees")
+SLOW_MS = 300
+FAILOVER_SECONDS = 3  # as in holders.c
+
+
+@dataclasses.dataclass
+class Trial:
+    fault: str
+    seed: int = 1
+    nodes: int = 3
+    victim: int = 1  # the holders begin at node 1, their rivals at node 2
+    seconds: float = 3  # of the fault
+    delay_ms: int = 10  # between nodes, each way
+    threads: int = 1
+    shard_ports: bool = False
+    keys: int = 200
+    ttl_ms: int = 3000
+    habits: tuple[str, ...] = HABITS
+
+
+class OneDoorCluster(ProxiedCluster):
+    """All nodes know a node by one address, which a change of masters demands. So all links need the same rule."""
+
+    def peer_address(self, reader: Node, node: Node) -> str:
+        return str(self.routes[node.id % len(self.nodes) + 1, node.id])
+
+
+class Scene:
+    """The faults. Each method returns when its fault is over."""
+
+    def __init__(self, cluster: ProxiedCluster, trial: Trial) -> None:
+        self.cluster = cluster
+        self.trial = trial
+        self.victim = cluster[trial.victim]
+        self.links = [pair for pair in cluster.routes if trial.victim in pair]
+        self.mend_links()
+
+    def mend_links(self) -> None:
+        self.cluster.rule(list(self.cluster.routes), {"delay": [self.trial.delay_ms] * 2})
+
+    def disturb(self, links: list[tuple[int, int]], **rule: Any) -> None:
+        self.cluster.rule(links, rule)
+        time.sleep(self.trial.seconds)
+        self.mend_links()
+
+    def hang(self) -> None:
+        self.victim.pause()
+        time.sleep(self.trial.seconds)
+        self.victim.resume()
+
+    def kill(self) -> None:
+        self.victim.kill()
+        time.sleep(self.trial.seconds)
+        self.victim.start()
+
+    def restart_in_turn(self) -> None:
+        for node in self.cluster.nodes:
+            node.terminate()
+            node.start()
+            self.cluster.wait_active()
+
+    def leave_and_join(self) -> None:
+        others = [node for node in self.cluster.nodes if node is not self.victim]
+        for masters, replicas in ((others, [self.victim]), (self.cluster.nodes, [])):
+            reply = self.cluster.set_nodes_at_last(masters, replicas, by=others[0])
+            assert not isinstance(reply, RespError), reply
+            time.sleep(self.trial.seconds / 2)
+
+
+FAULTS: dict[str, Callable[[Scene], None]] = {
+    "hang": Scene.hang,
+    "kill": Scene.kill,
+    "restarts": Scene.restart_in_turn,
+    "masters": Scene.leave_and_join,
+    "reset": lambda s: s.cluster.reset(s.links),
+    "cut": lambda s: s.disturb(s.links, cut="hold"),
+    "mute": lambda s: s.disturb([pair for pair in s.links if pair[0] == s.victim.id], cut="hold"),
+    "deaf": lambda s: s.disturb([pair for pair in s.links if pair[1] == s.victim.id], cut="hold"),
+    "link": lambda s: s.disturb([s.links[0], s.links[0][::-1]], cut="hold"),
+    "slow": lambda s: s.disturb(s.links, delay=[SLOW_MS] * 2),
+}
+
+
+def draw(seed: int, nodes: int) -> Trial:
+    dice = random.Random(seed)
+    threads = dice.choice((1, 2))
+    return Trial(fault=list(FAULTS)[seed % len(FAULTS)], seed=seed, nodes=nodes, victim=dice.choice((1, 1, 2, 3)),
+                 seconds=round(dice.uniform(0.3, 7), 1), delay_ms=dice.choice((1, 5, 10, 20)), threads=threads,
+                 shard_ports=threads > 1 and dice.random() < 0.5, keys=dice.choice((20, 100, 300)),
+                 ttl_ms=dice.choice((2000, 3000, 5000)), habits=tuple(dice.sample(HABITS, dice.randint(2, len(HABITS)))))
+
+
+def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:
+    """The number of grants, and the violations."""
+    network = OneDoorCluster if trial.fault == "masters" else ProxiedCluster
+    with (network(trial.nodes, threads=trial.threads, shard_ports=trial.shard_ports) as cluster,
+          tempfile.NamedTemporaryFile() as out):
+        cluster.start()
+        scene = Scene(cluster, trial)
+        addresses = [node.address for node in cluster.nodes]
+        holders = subprocess.Popen(
+            [os.path.join(PROGRAMS, "holders"), ",".join(addresses), ",".join(addresses[1:] + addresses[:1]),
+             str(trial.keys), str(trial.ttl_ms), str(trial.seed), *trial.habits], stdin=subprocess.PIPE, stdout=out)
+        try:
+            eventually(lambda: "ready" in Path(out.name).read_text(), "each key was granted")
+            time.sleep(random.Random(trial.seed).random())
+            strike(scene)
+            time.sleep(trial.ttl_ms / 1000 + FAILOVER_SECONDS)
+            holders.communicate(timeout=60)
+        finally:
+            holders.kill()
+            holders.wait()
+        assert holders.returncode == 0, f"holders ended with {holders.returncode}"
+        *lines, last = Path(out.name).read_text().splitlines()
+    return int(last.removeprefix("grants ")), [line for line in lines if line != "ready"]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--json", action="store_true", help="say all as tools/torture reads it")
+    parser.add_argument("--seed", type=int, default=1, help="of the first trial")
+    parser.add_argument("--seconds", type=float, default=0, help="begin further trials for so long")
+    parser.add_argument("--nodes", type=int, default=3)
+    args = parser.parse_args()
+    watch, end = Watch(), time.monotonic() + args.seconds
+    faults: collections.Counter[str] = collections.Counter()
+    wrong: list[str] = []
+    grants = 0
+    while not faults or time.monotonic() < end:
+        trial, begun = draw(args.seed + faults.total(), args.nodes), time.monotonic()
+        if args.json:
+            print(json.dumps({"progress": {"grants": grants, "faults": faults.total(), "now": trial.fault}}), flush=True)
+        granted, violations = run(trial, FAULTS[trial.fault])
+        stood_still = watch.longest_since(begun) > trial.ttl_ms / 1000 / 10
+        if stood_still:
+            violations = [line for line in violations if not line.startswith("late")]
+        faults["beside a machine that stood still" if stood_still else trial.fault] += 1
+        grants += granted
+        said = f"{trial}: {granted} grants, {len(violations)} violations" + "".join(f"; {v}" for v in violations[:3])
+        if violations:
+            wrong.append(said)
+        if not args.json:
+            print(said + " (times were not judged: this machine stood still)" * stood_still, flush=True)
+    if args.json:
+        print(json.dumps({"report": {"seed": args.seed, "nodes": args.nodes, "grants": grants, "faults": faults,
+                                     "wrong": wrong}}))
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
