@@ -112,7 +112,8 @@ def draw(seed: int, nodes: int) -> Trial:
     return Trial(fault=list(FAULTS)[seed % len(FAULTS)], seed=seed, nodes=nodes, victim=dice.choice((1, 1, 2, 3)),
                  seconds=round(dice.uniform(0.3, 7), 1), delay_ms=dice.choice((1, 5, 10, 20)), threads=threads,
                  shard_ports=threads > 1 and dice.random() < 0.5, keys=dice.choice((20, 100, 300)),
-                 ttl_ms=dice.choice((2000, 3000, 5000)), habits=tuple(dice.sample(HABITS, dice.randint(2, len(HABITS)))))
+                 ttl_ms=dice.choice((2000, 3000, 5000)),
+                 habits=tuple(dice.sample(HABITS, dice.randint(2, len(HABITS)))))
 
 
 def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:
@@ -154,7 +155,8 @@ def main() -> int:
     while not faults or time.monotonic() < end:
         trial, begun = draw(args.seed + faults.total(), args.nodes), time.monotonic()
         if args.json:
-            print(json.dumps({"progress": {"grants": grants, "faults": faults.total(), "now": trial.fault}}), flush=True)
+            print(json.dumps({"progress": {"grants": grants, "faults": faults.total(), "now": trial.fault}}),
+                  flush=True)
         granted, violations = run(trial, FAULTS[trial.fault])
         stood_still = watch.longest_since(begun) > trial.ttl_ms / 1000 / 10
         if stood_still:
