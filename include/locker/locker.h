@@ -147,10 +147,15 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  *
  * If the connection that keeps locks is refused, or is not up within 50 ms, extensions and releases
  * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
- * is closed, also for commands that have come since. A slow answer holds up the extensions behind
- * it; at the next node its key goes last. Releases of locks that had no answer, or follow a LOCK
- * without one, then take a connection of their own. Other slow ones can still cost a lease of 2 s
- * or less beside a faulty node: give such locks a client of their own.
+ * is closed, also for commands that have come since.
+ *
+ * A slow answer holds up later ones for 50 ms. Then the client lets them pass (OVERTAKE), so the
+ * callbacks of different keys may come in any order. While later writes succeed, the client stays
+ * at that node, for an answer timeout at most. No answer passes at a node of the first release, or
+ * behind a second command on the slow key. At the next node the slow key goes last. Releases of
+ * locks that had no answer, or follow a LOCK or UPDATE without one, take a connection of their own.
+ * Slow answers can still cost a lease of 2 s or less beside a faulty node: give such locks a client
+ * of their own.
  */
 
 struct locker_client;
@@ -444,8 +449,8 @@ LOCKER_API enum locker_outcome locker_update_async(
 
 /* Give the lock up. From the call on it is not valid, whatever comes of it, and it is extended no
  * more: an extension that is under way is waited for first. A node that does not answer is left for
- * the next one after a quarter of the lease at most. One that answers BUSY is asked up to three
- * more times. LOCKER_LOST: was not held. */
+ * the next one after a quarter of the lease, or later if it serves other locks meanwhile. One that
+ * answers BUSY is asked up to three more times. LOCKER_LOST: was not held. */
 LOCKER_API enum locker_outcome locker_release(struct locker_lock *lock, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_release_async(
 	struct locker_lock *lock, locker_reply_fn fn, void *context);
