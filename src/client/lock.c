@@ -503,13 +503,15 @@ static void lock_released(
 }
 
 /* Clocks may drift apart during a wait, and the node takes that off the grant: by default a whole
- * lease for a wait of 500. The masters keep all of it, so an extension brings it back. */
+ * lease for a wait of 500. The grant also lacks the time that the LOCK lay unread at a node that
+ * hung. The masters keep the whole lease, so an extension brings it back. */
 static bool is_worn_by_wait(const struct request *r, const struct locker_reply *reply)
 {
 	int64_t ttl_ms = r->command.ttl_ms;
+	int64_t thirds = reply->valid_ms > LONG_WAIT_LEASES * ttl_ms ? 2 : 1;
 
 	return reply->outcome == LOCKER_OK && r->command.wait_ms > 0 &&
-	       reply->valid_ms > LONG_WAIT_LEASES * ttl_ms && reply->left_ms < ttl_ms / 3 * 2;
+	       reply->left_ms < ttl_ms / 3 * thirds;
 }
 
 /* @r: the LOCK, or the EXTEND of a grant that is worn. */

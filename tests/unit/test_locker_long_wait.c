@@ -1,4 +1,4 @@
-/* A grant comes after a wait of very many leases. Danger: the client calls it lost. */
+/* A wait has used up the validity of its grant. Danger: the client calls the lock lost. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -73,6 +73,34 @@ static void test_lock_freed_after_a_long_wait_is_given_back(void **state)
 	world_expect(&world, 0, "RELEASE k v TOKEN 7");
 }
 
+/* The node counts the wait from when it has read the LOCK. */
+static void grant_after_a_hang(int hang_ms)
+{
+	assert_int_equal(locker_acquire_async(lock, 5000, heard_fn, &heard), LOCKER_OK);
+	struct fake_command *wait = world_expect_start(&world, 0, "LOCK k v");
+	world_pass(&world, hang_ms);
+	world_answer(&world, wait, GRANT("7", "899"));
+}
+
+static void test_lock_from_a_node_that_hung_does_not_end_at_once(void **state)
+{
+	grant_after_a_hang(890);
+	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k v");
+	world_pass(&world, 50);
+	assert_false(locker_lock_valid(lock));
+	world_answer(&world, extend, GRANT("7", "899"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	world_settle(&world);
+	assert_int_equal(locker_lock_remaining_ms(lock), 849);
+}
+
+static void test_lock_with_half_of_its_lease_is_reported_at_once(void **state)
+{
+	grant_after_a_hang(450);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	assert_int_equal(locker_lock_remaining_ms(lock), 449);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -82,6 +110,8 @@ int main(void)
 		TEST(test_lock_keeps_its_least_time_after_a_long_wait),
 		TEST(test_lock_that_has_ended_in_a_long_wait),
 		TEST(test_lock_freed_after_a_long_wait_is_given_back),
+		TEST(test_lock_from_a_node_that_hung_does_not_end_at_once),
+		TEST(test_lock_with_half_of_its_lease_is_reported_at_once),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
