@@ -54,7 +54,7 @@ static const struct row stats_rows[] = {
 	{"sync_full", "locker_recovery_no_room_total", "",
 		"Slots that could not be taken over for want of room."},
 	{"state_file_errors", "locker_state_file_errors_total", "",
-		"Writes of the state file that have failed."},
+		"Writes of the state file that have failed, and seconds for which one has hung."},
 	{"comparing", "locker_comparing", "",
 		"1 while this master has to look for locks that it may have missed."},
 	{"lacking_ms", "locker_lacking_seconds", "",

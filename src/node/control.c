@@ -66,6 +66,7 @@ static void fatal(void *arg, const char *reason)
 	if (n->done)
 		return;
 	log_error("stopping: %s", reason);
+	durable_settle(n, clocks(n).mclk);
 	/* The file stays, and must not say that it knows all that was promised. */
 	struct members_register reg = n->state.reg;
 	members_abstain(&reg);
@@ -311,6 +312,7 @@ int node_run(struct node *n)
 
 int node_finish(struct node *n)
 {
+	durable_settle(n, clocks(n).mclk);
 	struct clocks now = clocks(n);
 	durable_good_order(n, voting_left_ms(n, &now));
 	state_file_close(&n->file);

@@ -11,6 +11,8 @@
 /* 2020-01-01 UTC, where ballots count from (protocol.md 2.2). */
 #define BALLOT_EPOCH_US UINT64_C(1577836800000000)
 
+enum { HANG_MS = 5000 }; /* a write that takes longer hangs */
+
 uint64_t node_wall_n(void)
 {
 	uint64_t now = io_wall_us();
@@ -31,34 +33,52 @@ static void log_removed(const struct node *n)
 
 static void log_unwritten(const struct node *n, int error)
 {
+	bool hangs = error == -EINPROGRESS;
+
 	if (error == -ENOENT)
 		log_removed(n);
 	else
-		log_error("cannot write %s: %s; trying every second. New locks wait for it; after "
-			  "a change of the members, extensions here do, too",
-			n->file.path, strerror(-error));
+		log_error("cannot write %s: %s%s. New locks wait for it; after a change of the "
+			  "members, extensions here do, too",
+			n->file.path, hangs ? "the disk does not answer" : strerror(-error),
+			hangs ? "" : "; trying every second");
+}
+
+static void note_failure(struct node *n, int error, uint64_t now_mclk)
+{
+	(void)atomic_fetch_add_explicit(&n->state_file_errors, 1, memory_order_relaxed);
+	n->retry_at = now_mclk + RETRY_MS * MS;
+	if (n->failure_said_at == 0 || now_mclk - n->failure_said_at >= REPORT_MS * MS) {
+		n->failure_said_at = now_mclk;
+		log_unwritten(n, error);
+	}
+}
+
+/* A write of @s has ended. True: @s is on disk. */
+static bool note_result(struct node *n, const struct state *s, int result, uint64_t now_mclk)
+{
+	if (result != 0) {
+		note_failure(n, result, now_mclk);
+		return false;
+	}
+	if (n->failure_said_at != 0)
+		log_info("%s is written again", n->file.path);
+	n->failure_said_at = n->retry_at = 0;
+	n->state = *s;
+	n->durable_n = s->ceiling_n;
+	return true;
 }
 
 /* False: not now, retry_at says when again. */
 static bool write_state(struct node *n, const struct state *s, uint64_t now_mclk)
 {
-	if (now_mclk < n->retry_at)
-		return false;
-	int r = state_file_write_both(&n->file, s);
-	if (r != 0) {
-		(void)atomic_fetch_add_explicit(&n->state_file_errors, 1, memory_order_relaxed);
-		n->retry_at = now_mclk + RETRY_MS * MS;
-		if (n->failure_said_at == 0 || now_mclk - n->failure_said_at >= REPORT_MS * MS) {
-			n->failure_said_at = now_mclk;
-			log_unwritten(n, r);
-		}
-		return false;
-	}
-	if (n->failure_said_at != 0)
-		log_info("%s is written again", n->file.path);
-	n->failure_said_at = 0;
-	n->state = *s;
-	return true;
+	return !n->writer.busy && now_mclk >= n->retry_at &&
+	       note_result(n, s, state_file_write_both(&n->file, s), now_mclk);
+}
+
+static void tell_ceiling(struct node *n)
+{
+	control_tell_all(n, MAIL_CEILING, &n->durable_n, sizeof n->durable_n);
 }
 
 bool durable_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
@@ -68,9 +88,8 @@ bool durable_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
 		s.ceiling_n = ceiling_n;
 		if (!write_state(n, &s, now_mclk))
 			return false;
-		n->durable_n = ceiling_n;
 	}
-	control_tell_all(n, MAIL_CEILING, &n->durable_n, sizeof n->durable_n);
+	tell_ceiling(n);
 	return true;
 }
 
@@ -91,8 +110,54 @@ bool durable_pending(const struct node *n)
 	return members_wants_write(n->members, &reg);
 }
 
+static bool finish_writer(struct node *n, uint64_t now_mclk)
+{
+	return note_result(n, &n->writer.state, state_writer_finish(&n->writer), now_mclk);
+}
+
+/* A write that hangs costs the same locks as one that fails, so it counts as that each second. */
+static void watch_writer(struct node *n, uint64_t now_mclk)
+{
+	if (!n->writer.ended) {
+		if (now_mclk >= n->retry_at)
+			note_failure(n, -EINPROGRESS, now_mclk);
+		return;
+	}
+	if (!finish_writer(n, now_mclk))
+		return;
+	tell_ceiling(n);
+	if (n->asked_n <= n->durable_n)
+		n->asked_n = 0;
+}
+
+static void raise_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
+{
+	if (!n->has_file || ceiling_n <= n->durable_n) {
+		tell_ceiling(n);
+		n->asked_n = 0;
+	} else if (now_mclk >= n->retry_at && !durable_pending(n)) {
+		struct state s = n->state;
+		s.ceiling_n = ceiling_n;
+		n->retry_at = now_mclk + HANG_MS * MS;
+		state_writer_begin(&n->writer, &n->file, &s, n->wake_fds[n->cfg.threads]);
+	}
+}
+
+void durable_settle(struct node *n, uint64_t now_mclk)
+{
+	if (!n->writer.busy)
+		return;
+	if (!n->writer.ended)
+		log_info("the stop waits for a write of %s", n->file.path);
+	(void)finish_writer(n, now_mclk);
+}
+
 void durable_serve(struct node *n, uint64_t now_mclk)
 {
+	if (n->writer.busy) {
+		watch_writer(n, now_mclk);
+		return;
+	}
 	/* Ahead of the wall clock also while nothing is locked: the first lock after an idle hour
 	 * is not to wait for a disk. */
 	bool voting = n->has_file && n->self.status == NODE_ACTIVE;
@@ -103,8 +168,7 @@ void durable_serve(struct node *n, uint64_t now_mclk)
 	uint64_t want = ceiling_above(node_wall_n());
 	if (want < n->asked_n)
 		want = n->asked_n;
-	if (durable_ceiling(n, want < BALLOT_MAX ? want : BALLOT_MAX, now_mclk))
-		n->asked_n = 0;
+	raise_ceiling(n, want < BALLOT_MAX ? want : BALLOT_MAX, now_mclk);
 }
 
 /* The state file has the note that they last for @left_s. */

@@ -51,7 +51,9 @@ void health_note(struct node *n, const struct clocks *now)
 		.left_s = left_s(told, now)};
 	atomic_store_explicit(&n->ready, h.has_copy != 0 && !n->draining, memory_order_release);
 	atomic_store_explicit(&n->health, h, memory_order_release);
-	(void)atomic_fetch_add_explicit(&n->turns, 1, memory_order_relaxed);
+	/* The watchdog and /health take a write that hangs for a thread that hangs. */
+	if (!n->writer.busy)
+		(void)atomic_fetch_add_explicit(&n->turns, 1, memory_order_relaxed);
 }
 
 static void describe_active(const struct health *h, char *ret, size_t bytes)

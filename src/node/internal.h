@@ -13,7 +13,7 @@
 #include "node/node.h"
 #include "transport/peering.h"
 #include "node/restart.h"
-#include "node/state_file.h"
+#include "node/state_writer.h"
 #include "shard/loop.h"
 
 enum { ADDR_TEXT_BYTES = 64 };
@@ -82,7 +82,7 @@ struct health {
 	uint8_t masters, there;
 	uint8_t has_copy : 1;    /* voting_has_copy() */
 	uint8_t for_masters : 1; /* it waits for the others, and for no lease */
-	uint8_t unwritable : 1;  /* the last write of the state file has failed */
+	uint8_t unwritable : 1;  /* the last write of the state file has failed, or hangs */
 	uint16_t slots;          /* that vote; of a replica, that are copied */
 	uint16_t left_s;         /* UINT16_MAX: not known */
 };
@@ -168,7 +168,8 @@ struct node {
 	/* durable.c */
 	uint64_t asked_n; /* highest ceiling a shard has asked for */
 	uint64_t durable_n;
-	uint64_t retry_at; /* mclk; a write of the file failed */
+	struct state_writer writer; /* of the ceiling */
+	uint64_t retry_at;          /* mclk; a write of the file failed, or the writer is busy */
 	uint64_t failure_said_at;
 	_Atomic uint64_t state_file_errors; /* writes that have failed; the shards read it */
 	struct lacking lacking;
@@ -343,8 +344,10 @@ bool durable_register(struct node *n, const struct members_register *reg, uint64
 /* Another configuration, or a vote about it, waits for the disk: nobody is to begin to vote
  * meanwhile. */
 bool durable_pending(const struct node *n);
-/* Raise the ceiling where a shard has asked for it, or soon will. */
+/* Raise the ceiling where a shard has asked for it, or soon will. Does not wait for the disk. */
 void durable_serve(struct node *n, uint64_t now_mclk);
+/* The node stops: wait for a write that durable_serve() has begun. */
+void durable_settle(struct node *n, uint64_t now_mclk);
 /* Nothing votes any more: note a stop in good order. @left_ms: voting_left_ms(). */
 void durable_good_order(struct node *n, uint32_t left_ms);
 

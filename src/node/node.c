@@ -465,6 +465,8 @@ void node_free(struct node *n)
 		return;
 	newcomers_stop(n);
 	(void)threads_stop(n, UINT64_MAX);
+	if (n->writer.busy)
+		(void)state_writer_finish(&n->writer);
 	door_free(n->door);
 	users_free(n);
 	peering_free(n->peering);

@@ -5,6 +5,7 @@ library_programs = []
 foreach t : ['lock_shell', 'many_locks', 'holders']
     library_programs += executable(t, t + '.c', dependencies: [liblocker_dep])
 endforeach
+library_programs += shared_module('hung_disk', 'hung_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])
 # Somebody else's client; without it its tests are skipped.
 hiredis = dependency('hiredis', required: false)
 if hiredis.found()
@@ -30,6 +31,7 @@ foreach t : [
     ['tls_clients', 360, true, ['Ports', 'Streams', 'OtherClients', 'ClientCertificates', 'Tickets', 'Start'],
         not openssl.found()],
     ['single_faults', 360, true],
+    ['hung_disk', 360, true],
     ['bad_input', 360, true],
     ['cli', 360, true],
     ['failures', 360, true],

@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""A master's write of its ballot ceiling does not return. Environment, beside the harness': LIBRARY_PROGRAMS."""
+import os
+import signal
+from pathlib import Path
+
+from harness import Cluster, RespError, eventually, main
+from single_faults import PROGRAMS
+from test_nodes_check import Checking
+from test_operations import AHEAD_MS, state_file_errors
+
+
+class HungDisk(Checking):
+    def setUp(self) -> None:
+        """Master 3 comes with a clock that is ahead, so master 1 has to raise its ceiling."""
+        super().setUp()
+        self.cluster = self.enterContext(Cluster(3, start=False))
+        self.victim, two, three = self.cluster.nodes
+        self.flag = Path(self.victim.log_path + ".hung")
+        self.addCleanup(self.flag.unlink, missing_ok=True)
+        self.victim.env = {"LD_PRELOAD": os.path.join(PROGRAMS, "hung_disk.so"), "HUNG_DISK": str(self.flag)}
+        self.cluster.wait_active(nodes=[self.victim.start(), two.start()])
+        self.client = self.enterContext(self.victim.client())
+        eventually(lambda: not isinstance(self.client.cmd("LOCK", "old", "v", 60000), RespError), "a lock before")
+        self.flag.touch()
+        three.env = {"LOCKER_TEST_WALL_OFFSET_MS": str(AHEAD_MS)}
+        with three.start().client() as ahead:
+            eventually(lambda: ahead.cmd("LOCK", "ahead", "v", 1) and self.flag.read_text(), "the write hangs")
+        self.cluster.wait_active()
+
+    def test_a_restarted_peer_gets_its_link(self) -> None:
+        """Danger: the thread that waits for the disk is also the one that lets peers and clients by TLS in."""
+        self.cluster[2].kill()
+        self.cluster[2].start()
+        self.cluster.wait_active()
+        self.cluster[3].kill()
+        self.granted(self.client.cmd("EXTEND", "old", "v", 60000))
+
+    def test_the_operator_is_told(self) -> None:
+        """Danger: the master lacks all new locks without a word, and the operator stops another one."""
+        eventually(lambda: state_file_errors(self.victim) > 0, "the hang is counted")
+        eventually(lambda: "the disk does not answer" in self.victim.log(), "the log says so")
+        self.objects(self.cluster, "master 1 may lack locks")
+        self.flag.unlink()
+        eventually(lambda: "is written again" in self.victim.log(), "the log tells of the end")
+
+    def test_no_vote_goes_before_its_ceiling(self) -> None:
+        """Danger: the ceiling counts when its write begins, and tokens go back after a loss of power."""
+        self.cluster[2].kill()
+        with self.cluster[3].client() as ahead:
+            self.assertIsInstance(ahead.cmd("LOCK", "new", "v", 1000), RespError)
+            self.flag.unlink()
+            eventually(lambda: not isinstance(ahead.cmd("LOCK", "new", "v", 1000), RespError), "a new lock")
+
+    def test_a_change_of_the_members_is_written_after_the_ceiling(self) -> None:
+        """Danger: the second half of the late write puts the members of before into the file again."""
+        self.assertEqual(self.cluster.set_nodes_at_last((2, 3), by=self.cluster[2]), b"OK")
+        self.flag.unlink()
+        eventually(lambda: "a master no more" in self.victim.log(), "it has written the change")
+        for node in self.cluster.nodes:
+            node.kill()
+        self.assertIn("not one of the masters", self.victim.start().log())
+
+    def test_a_stop_waits_for_the_write(self) -> None:
+        """Danger: two threads write the file, or the node is freed under the writer."""
+        self.victim.send_signal(signal.SIGTERM)
+        eventually(lambda: "the stop waits for a write" in self.victim.log(), "it says why it stays")
+        self.flag.unlink()
+        self.assertEqual(self.victim.wait_exit(), 0)
+
+
+if __name__ == "__main__":
+    main()
