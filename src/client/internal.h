@@ -250,8 +250,8 @@ struct request *request_pulse(struct locker_client *c, enum locker_verb verb, st
 /* The same on this very connection, which is its context. */
 struct request *request_probe(struct conn *conn, enum locker_verb verb, request_fn done);
 /* Ask the next node too, and go on listening to the first: that may hang, or all may be slow.
- * The first clear answer ends @r, which is an EXTEND. */
-void request_hedge(struct locker_client *c, struct request *r);
+ * The first clear answer ends @r, which is an EXTEND. False: no other node is being asked. */
+bool request_hedge(struct locker_client *c, struct request *r);
 /* In the background. No memory for that is no error: leases end by themselves. */
 void request_release(struct locker_client *c, const struct locker_command *of, uint64_t token);
 /* The same after a fault, on LANE_APART, and with the token of @of if that has one. */

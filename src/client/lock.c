@@ -392,7 +392,7 @@ static void lock_timer(struct locker_client *c, struct timer *t)
 		extend_by_itself(l);
 	if (l->request && c->now_ns >= l->hedge_ns) {
 		l->hedge_ns = NEVER_NS;
-		request_hedge(c, l->request);
+		(void)request_hedge(c, l->request);
 	}
 	/* A promise that came meanwhile has set it already, to the same. */
 	schedule(l);

@@ -53,18 +53,20 @@ static int64_t patience_earned_ns(const struct locker_client *c, const struct re
 }
 
 /* One thread of the node may hang while the others serve, so some time stays for the next node.
- * An update is repeated after its end. */
+ * An extension goes there at once as well. An update is repeated after its end. */
 static bool wait_longer(struct locker_client *c, struct request *r)
 {
 	int64_t at_ns = c->now_ns + patience_earned_ns(c, r);
+	bool extends = r->command.verb == LOCKER_EXTEND && !r->unwanted;
 	bool is_last_chance = !r->unwanted && (!r->updates_lock || r->is_repeat);
 	int64_t last_ns = is_last_chance ? r->end_ns - r->answer_ns / 2 : r->end_ns;
 
 	if (at_ns > last_ns)
 		at_ns = last_ns;
-	if (at_ns > c->now_ns)
-		timer_set(&c->timers, &r->timer, at_ns);
-	return at_ns > c->now_ns;
+	if (at_ns <= c->now_ns || (extends && (r->is_hedge || !request_hedge(c, r))))
+		return false;
+	timer_set(&c->timers, &r->timer, at_ns);
+	return true;
 }
 
 /* Earlier tries or a dial may have used up the time of a request that keeps a lock. That says
@@ -284,7 +286,7 @@ static void hedge_done(
 	request_finish(c, r, &copy);
 }
 
-void request_hedge(struct locker_client *c, struct request *r)
+bool request_hedge(struct locker_client *c, struct request *r)
 {
 	struct request like = {.command = r->command,
 		.done = hedge_done,
@@ -293,10 +295,13 @@ void request_hedge(struct locker_client *c, struct request *r)
 		.answer_ns = r->answer_ns,
 		.end_ns = r->end_ns};
 
+	if (r->hedge || c->n_nodes == 1)
+		return r->hedge != NULL;
 	if (c->preferred == r->conn->node)
 		c->preferred = (c->preferred + 1) % c->n_nodes;
 	r->hedge = submit(c, &like);
 	r->unsure |= r->hedge != NULL;
+	return r->hedge != NULL;
 }
 
 static void submit_in_background(struct locker_client *c, struct request like)

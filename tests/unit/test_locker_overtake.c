@@ -163,6 +163,34 @@ static void answer_without_a_quorum_does_not_speak_for_the_node(void **state)
 	world_expect_start(&world, 1, "RELEASE a");
 }
 
+/* Danger: one thread of a node hangs, the others speak for the node, and its locks run out. */
+static void late_extension_goes_to_the_next_node_too(void **state)
+{
+	const struct locker_lock_options options = {
+		.key = locker_text("a"), .ttl_ms = TTL_MS, .extend = true};
+
+	locker_lock_free(locks[0]);
+	last = world_expect_start(&world, 0, "RELEASE a");
+	say("-NOTFOUND x\r\n");
+	assert_int_equal(locker_lock_new(world.client, &options, &locks[0]), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(locks[0], 0, heard_fn, &heard[0]), LOCKER_OK);
+	last = world_expect_start(&world, 0, "LOCK a");
+	say(GRANT("8", "2999"));
+	pass(TTL_MS / 3);
+	world_expect_start(&world, 0, "EXTEND a");
+	pass(500);
+	extend(1);
+	pass(OVERTAKE_MS);
+	world_expect(&world, 0, "OVERTAKE");
+	say(PUSHED("2", "+OK\r\n") PUSHED("1", GRANT("7", "2999")));
+	pass(TTL_MS / 4 - OVERTAKE_MS - 500);
+	const struct fake_command *copy = world_expect_start(&world, 1, "EXTEND a");
+	extend(2); /* still at the first node */
+	last = copy;
+	say(GRANT("8", "2999"));
+	assert_int_equal(locker_lock_remaining_ms(locks[0]), 2999);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -175,6 +203,7 @@ int main(void)
 		TEST(older_node_is_not_asked),
 		TEST(slow_key_does_not_drive_the_others_from_a_good_node),
 		TEST(answer_without_a_quorum_does_not_speak_for_the_node),
+		TEST(late_extension_goes_to_the_next_node_too),
 	};
 	return cmocka_run_group_tests_name("locker_overtake", tests, NULL, NULL);
 }
