@@ -149,13 +149,13 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * borrow one that is idle; the update of a lock borrows theirs. If their answer is late there, it
  * is closed, also for commands that have come since.
  *
- * A slow answer holds up later ones for 50 ms. Then the client lets them pass (OVERTAKE), so the
- * callbacks of different keys may come in any order. While later writes succeed, the client stays
- * at that node, for an answer timeout at most, and sends a late extension to the next node too. No
- * answer passes at a node of the first release, or behind a second command on the slow key. At the
- * next node the slow key goes last. Releases of locks that had no answer, or follow a LOCK or
- * UPDATE without one, take a connection of their own. Slow answers can still cost a lease of 2 s or
- * less beside a faulty node: give such locks a client of their own.
+ * A slow answer holds up those of locks and elections for 50 ms. Then the client lets all pass
+ * (OVERTAKE), so the callbacks of different keys may come in any order. While later writes succeed,
+ * the client stays at that node, for an answer timeout at most, and sends a late extension to the
+ * next node too. No answer passes at a node of the first release, or behind a second command on the
+ * slow key. At the next node the slow key goes last. Releases of locks that had no answer, or
+ * follow a LOCK or UPDATE without one, take a connection of their own. Slow answers can still cost
+ * a lease of 2 s or less beside a faulty node: give such locks a client of their own.
  */
 
 struct locker_client;

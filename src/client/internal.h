@@ -223,6 +223,7 @@ struct request {
 	bool is_repeat;    /* ... and an ordinary connection has failed it, or it has ended UNKNOWN
 			      before */
 	bool unwanted;     /* it is not repeated, and leaves as soon as it stands */
+	bool of_lock;      /* a lock or an election has sent it, not the program itself */
 	bool gives_up;     /* it releases or shortens the grant of a lock */
 	bool apart; /* ... after a fault. Beside a master that hangs it may be slow at each node */
 	bool is_hedge; /* a copy of another request, on LANE_HEDGE */

@@ -245,6 +245,7 @@ static enum locker_outcome send(struct locker_lock *l, const struct locker_comma
 
 	if (!r)
 		return LOCKER_MEMORY;
+	r->of_lock = true;
 	l->request = r;
 	l->hedge_ns = NEVER_NS;
 	l->hearer = hearer;

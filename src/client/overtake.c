@@ -13,6 +13,15 @@ static bool has_several(const struct conn *conn)
 	return conn->sent.next != conn->sent.prev;
 }
 
+/* A program that only submits commands may count on the order of their answers. */
+static bool holds_up_a_lock(const struct conn *conn)
+{
+	for (struct list *at = conn->sent.next->next; at != &conn->sent; at = at->next)
+		if (request_at(at)->of_lock)
+			return true;
+	return false;
+}
+
 static void ask(struct conn *conn)
 {
 	struct request *r = request_probe(conn, VERB_OVERTAKE, NULL);
@@ -33,7 +42,7 @@ static void look_at_first(struct locker_client *c, struct timer *t)
 	const struct request *first = request_at(conn->sent.next);
 	int64_t left_ns = OVERTAKE_MS * NS_PER_MS - instant_between_ns(first->sent_at, c->now);
 
-	if (left_ns <= 0 && first->serial >= conn->overtaken_before)
+	if (left_ns <= 0 && first->serial >= conn->overtaken_before && holds_up_a_lock(conn))
 		ask(conn);
 	timer_set(&c->timers, t, c->now_ns + (left_ns > 0 ? left_ns : OVERTAKE_MS * NS_PER_MS));
 }

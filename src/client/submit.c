@@ -291,6 +291,7 @@ bool request_hedge(struct locker_client *c, struct request *r)
 	struct request like = {.command = r->command,
 		.done = hedge_done,
 		.context = r,
+		.of_lock = r->of_lock,
 		.is_hedge = true,
 		.answer_ns = r->answer_ns,
 		.end_ns = r->end_ns};
@@ -306,7 +307,7 @@ bool request_hedge(struct locker_client *c, struct request *r)
 
 static void submit_in_background(struct locker_client *c, struct request like)
 {
-	like.gives_up = true;
+	like.of_lock = like.gives_up = true;
 	like.end_ns = later(c->now_ns, c->call_ns);
 	struct request *r = submit(c, &like);
 

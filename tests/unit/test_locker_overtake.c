@@ -191,6 +191,26 @@ static void late_extension_goes_to_the_next_node_too(void **state)
 	assert_int_equal(locker_lock_remaining_ms(locks[0]), 2999);
 }
 
+/* Danger: a program of the first release matches its callbacks by their order. */
+static void plain_commands_keep_their_order(void **state)
+{
+	for (size_t i = 0; i < 2; i++) {
+		const struct locker_command command = {.verb = LOCKER_EXTEND,
+			.key = {.data = &"xy"[i], .bytes = 1},
+			.value = locker_text("v"),
+			.ttl_ms = TTL_MS};
+
+		assert_int_equal(
+			locker_submit(world.client, &command, heard_fn, &heard[i]), LOCKER_OK);
+		world_expect_start(&world, 0, "EXTEND");
+	}
+	pass(OVERTAKE_MS);
+	world_expect_nothing(&world);
+	extend(2);
+	pass(OVERTAKE_MS);
+	world_expect(&world, 0, "OVERTAKE");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -204,6 +224,7 @@ int main(void)
 		TEST(slow_key_does_not_drive_the_others_from_a_good_node),
 		TEST(answer_without_a_quorum_does_not_speak_for_the_node),
 		TEST(late_extension_goes_to_the_next_node_too),
+		TEST(plain_commands_keep_their_order),
 	};
 	return cmocka_run_group_tests_name("locker_overtake", tests, NULL, NULL);
 }
