@@ -299,6 +299,11 @@ static size_t tries_left(const struct conn *conn)
 	return conn->failures < max ? max - conn->failures : 0;
 }
 
+int64_t conn_least_dial_ns(const struct locker_client *c)
+{
+	return c->fastest_dial_ns / 2 * 3;
+}
+
 /* A node that stands still takes connections, and greets nobody: it is not to use up the time that
  * @r has, which may be what is left of a lease, while there is another node. */
 static void hurry(struct conn *conn, const struct request *r)
@@ -307,7 +312,7 @@ static void hurry(struct conn *conn, const struct request *r)
 	int64_t half_ns = (r->end_ns - c->now_ns) / 2;
 	int64_t ns = r->answer_ns * (conn->failures < c->n_nodes ? 1 : PATIENCE_GROWTH);
 	int64_t at_ns = c->now_ns + (half_ns < ns ? half_ns : ns);
-	int64_t earliest_ns = conn->dialled_ns + c->fastest_dial_ns / 2 * 3;
+	int64_t earliest_ns = conn->dialled_ns + conn_least_dial_ns(c);
 
 	if (at_ns < earliest_ns) /* no other node would be quicker */
 		at_ns = earliest_ns;

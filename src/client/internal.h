@@ -388,6 +388,8 @@ void conn_time_out(struct conn *conn);
 /* @v is the greeting. False: the connection has failed. */
 bool conn_greeted(struct conn *conn, const struct resp_value *v);
 void conn_connect(struct conn *conn);
+/* No request cuts a dial short before this time. */
+int64_t conn_least_dial_ns(const struct locker_client *c);
 /* The socket tells what came of connecting: false if the dial has failed. */
 bool conn_connected(struct conn *conn);
 /* The node can be talked to. */

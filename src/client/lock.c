@@ -360,6 +360,16 @@ static void promised(struct locker_lock *l, const struct request *r, int64_t val
 	schedule(l);
 }
 
+/* A dial has as long as earlier ones took. These may have been slow because this node is sick. */
+static void hedge_slow_dial(struct locker_lock *l)
+{
+	const struct locker_client *c = l->client;
+	int64_t alone_ns = l->patience_ns / 3 * 4;
+
+	if (l->request->conn->state != CONN_READY && conn_least_dial_ns(c) > alone_ns)
+		l->hedge_ns = c->now_ns + alone_ns;
+}
+
 static void extend_by_itself(struct locker_lock *l)
 {
 	struct locker_client *c = l->client;
@@ -368,11 +378,11 @@ static void extend_by_itself(struct locker_lock *l)
 	if (retry_ns < RETRY_MIN_MS * NS_PER_MS)
 		retry_ns = RETRY_MIN_MS * NS_PER_MS;
 	l->extend_ns = c->now_ns + retry_ns;
+	int64_t left_ns = l->until_ns - c->now_ns;
 	if (l->next)
 		(void)send_update(l, NULL);
-	else
-		(void)send(
-			l, &command, l->until_ns - c->now_ns, l->patience_ns, lock_extended, NULL);
+	else if (send(l, &command, left_ns, l->patience_ns, lock_extended, NULL) == LOCKER_OK)
+		hedge_slow_dial(l);
 }
 
 static void lock_timer(struct locker_client *c, struct timer *t)

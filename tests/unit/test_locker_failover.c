@@ -509,11 +509,22 @@ static void dial_has_the_time_that_the_fastest_one_took(void **state)
 static void extension_that_has_waited_for_a_dial_does_not_blame_the_node(void **state)
 {
 	begin_to_extend_far_away(590);
+	world.nodes[1].silent = true; /* as far away */
 	pass(590);
 	world.nodes[0].silent = false;
 	int keeps = world_expect_start(&world, 0, "EXTEND k")->fd;
 	pass(20);
 	assert_int_equal(world_expect_start(&world, 0, "RELEASE k")->fd, keeps);
+}
+
+/* Danger: the only dial so far was slow because its node was sick, and now that node hangs. */
+static void slow_first_dial_does_not_cost_the_lease(void **state)
+{
+	begin_to_extend_far_away(500);
+	pass(300);
+	answer(world_expect_start(&world, 1, "EXTEND k"), GRANT("7", "899"));
+	world_settle(&world);
+	assert_int_equal(locker_lock_remaining_ms(lock), 899);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -554,6 +565,7 @@ int main(void)
 		TEST(release_does_not_return_to_the_node_that_has_failed_it),
 		TEST(dial_has_the_time_that_the_fastest_one_took),
 		TEST(extension_that_has_waited_for_a_dial_does_not_blame_the_node),
+		TEST(slow_first_dial_does_not_cost_the_lease),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
