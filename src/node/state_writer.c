@@ -4,13 +4,17 @@
 
 #include "base/check.h"
 
-static void *write_file(void *arg)
+static void write_file(struct state_writer *w)
 {
-	struct state_writer *w = arg;
-
 	w->result = state_file_write_both(w->file, &w->state);
 	w->ended = true;
 	(void)eventfd_write(w->wake_fd, 1);
+}
+
+static void *run_thread(void *arg)
+{
+	(void)pthread_setname_np(pthread_self(), "writer");
+	write_file(arg);
 	return NULL;
 }
 
@@ -19,9 +23,9 @@ void state_writer_begin(
 {
 	CHECK(!w->busy);
 	*w = (struct state_writer){.busy = true, .file = file, .state = *s, .wake_fd = wake_fd};
-	w->has_thread = pthread_create(&w->thread, NULL, write_file, w) == 0;
+	w->has_thread = pthread_create(&w->thread, NULL, run_thread, w) == 0;
 	if (!w->has_thread)
-		(void)write_file(w);
+		write_file(w);
 }
 
 int state_writer_finish(struct state_writer *w)
