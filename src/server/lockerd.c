@@ -18,6 +18,10 @@ enum { EXIT_CANNOT_RUN = 1, EXIT_USAGE = 2 };
 /* @why may quote a file or an argument that is anything but text, and is read on a terminal. */
 static int complain(int status, const char *why)
 {
+	enum { ROOM_MS = 3000 }; /* a pipe that nobody reads must not keep the process alive */
+	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+	if (poll(&room, 1, ROOM_MS) == 0)
+		return status;
 	(void)fputs("lockerd: ", stderr);
 	for (const char *p = why; *p != '\0'; p++) {
 		unsigned char ch = (unsigned char)*p;

@@ -152,11 +152,19 @@ class Signals(TestCase):
             with node.client() as client:
                 self.assertIsInstance(client.cmd("LOCK", "k", "v", 1000), list)
 
-    def test_a_node_whose_log_pipe_is_full_from_the_start_can_be_stopped(self) -> None:
+    def full_pipe(self) -> int:
         unread, log = os.pipe()
         self.addCleanup(os.close, unread)
         self.addCleanup(os.close, log)
         os.write(log, b"x" * fcntl.fcntl(log, fcntl.F_GETPIPE_SZ))
+        return log
+
+    def test_a_node_that_cannot_start_ends_although_its_log_pipe_is_full(self) -> None:
+        done = subprocess.run([LOCKERD, "--state-dir", os.devnull], stderr=self.full_pipe(), timeout=30, check=False)
+        self.assertEqual(done.returncode, 1)
+
+    def test_a_node_whose_log_pipe_is_full_from_the_start_can_be_stopped(self) -> None:
+        log = self.full_pipe()
         with Cluster(1, start=False) as cluster:
             cluster[1].spawn(preexec=lambda: os.dup2(log, 2))
             ask = [LOCKER_CLI, "--node", cluster[1].address, "nodes"]
