@@ -6,6 +6,7 @@ The holders share connections: one slow answer holds up the others. Neither the 
 shows that. Environment, beside the harness': LIBRARY_PROGRAMS, the folder with the program `holders`."""
 import argparse
 import collections
+import ctypes
 import dataclasses
 import json
 import os
@@ -25,6 +26,7 @@ from patience import Watch
 PROGRAMS = os.environ.get("LIBRARY_PROGRAMS", os.path.join(os.path.dirname(LOCKERD), "../../tests/cluster"))
 HABITS = ("keeps", "extends", "updates", "releases", "frees")
 SLOW_MS = 300
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 FAILOVER_SECONDS = 3  # as in holders.c
 
 
@@ -50,6 +52,11 @@ class OneDoorCluster(ProxiedCluster):
         return str(self.routes[node.id % len(self.nodes) + 1, node.id])
 
 
+def ptrace(request: int, thread: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).ptrace(request, thread, None, None) != 0:
+        raise OSError(ctypes.get_errno(), "cannot stop one thread of a node: allow ptrace of child processes")
+
+
 class Scene:
     """The faults. Each method returns when its fault is over."""
 
@@ -73,6 +80,19 @@ class Scene:
         time.sleep(self.trial.seconds)
         self.victim.resume()
 
+    def hang_one_thread(self) -> None:
+        """The other thread still answers, on the same connections."""
+        name = f"shard-{random.Random(self.trial.seed).randrange(self.trial.threads)}\n"
+        tasks = Path(f"/proc/{self.victim.process.pid}/task").iterdir()
+        thread = next(int(task.name) for task in tasks if (task / "comm").read_text() == name)
+        ptrace(PTRACE_SEIZE, thread)
+        ptrace(PTRACE_INTERRUPT, thread)
+        os.waitpid(thread, 0)
+        try:
+            time.sleep(self.trial.seconds)
+        finally:
+            ptrace(PTRACE_DETACH, thread)
+
     def kill(self) -> None:
         self.victim.kill()
         time.sleep(self.trial.seconds)
@@ -94,6 +114,7 @@ class Scene:
 
 FAULTS: dict[str, Callable[[Scene], None]] = {
     "hang": Scene.hang,
+    "thread": Scene.hang_one_thread,
     "kill": Scene.kill,
     "restarts": Scene.restart_in_turn,
     "masters": Scene.leave_and_join,
@@ -108,8 +129,9 @@ FAULTS: dict[str, Callable[[Scene], None]] = {
 
 def draw(seed: int, nodes: int) -> Trial:
     dice = random.Random(seed)
-    threads = dice.choice((1, 2))
-    return Trial(fault=list(FAULTS)[seed % len(FAULTS)], seed=seed, nodes=nodes, victim=dice.choice((1, 1, 2, 3)),
+    fault = list(FAULTS)[seed % len(FAULTS)]
+    threads = 2 if fault == "thread" else dice.choice((1, 2))
+    return Trial(fault=fault, seed=seed, nodes=nodes, victim=dice.choice((1, 1, 2, 3)),
                  seconds=round(dice.uniform(0.3, 7), 1), delay_ms=dice.choice((1, 5, 10, 20)), threads=threads,
                  shard_ports=threads > 1 and dice.random() < 0.5, keys=dice.choice((20, 100, 300)),
                  ttl_ms=dice.choice((2000, 3000, 5000)),

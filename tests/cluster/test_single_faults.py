@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """One trial of single_faults.py, and a control for its judges. `tools/torture --only holders` makes many trials."""
+import shutil
 import time
 
 from harness import TestCase, main
@@ -34,6 +35,17 @@ class ManyLocks(TestCase):
 
         _, violations = run(Trial("break", keys=20, ttl_ms=1000, habits=("releases",)), break_locks)
         self.assertIn("has two holders", str(violations))
+
+    def test_the_judges_see_a_token_go_back(self) -> None:
+        def forget_all(scene: Scene) -> None:
+            for node in scene.cluster.nodes:
+                node.kill()
+                shutil.rmtree(node.state_dir)
+                node.env = {"LOCKER_TEST_WALL_OFFSET_MS": "-3600000"}
+            scene.cluster.start()
+
+        _, violations = run(Trial("forget", keys=2, ttl_ms=500, habits=("releases",)), forget_all)
+        self.assertIn("has a token that did not grow", str(violations))
 
 
 if __name__ == "__main__":
