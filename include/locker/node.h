@@ -33,7 +33,7 @@
  *
  * THREADS. Every function may be called from every thread at any time, also on the same node, with
  * one exception: what is being freed must not be in use elsewhere. A node has one thread for each
- * of its `threads`, one more, and now and then one that writes its state file. They block all
+ * of its `threads`, one more, and another one if it keeps a state file. They block all
  *signals but those of a crash. Several nodes may live in one process, each with its own
  *`peer-listen`, and its own `state-dir` or `id` if it keeps a state file. After fork() the child
  *must not use a node of its parent. If the parent dies, a child that has not called exec() keeps

@@ -315,6 +315,7 @@ int node_finish(struct node *n)
 	durable_settle(n, clocks(n).mclk);
 	struct clocks now = clocks(n);
 	durable_good_order(n, voting_left_ms(n, &now));
+	state_writer_stop(&n->writer);
 	state_file_close(&n->file);
 	log_info("stopped");
 	return n->failed_running ? -ECANCELED : 0;

@@ -139,7 +139,7 @@ static void raise_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
 		struct state s = n->state;
 		s.ceiling_n = ceiling_n;
 		n->retry_at = now_mclk + HANG_MS * MS;
-		state_writer_begin(&n->writer, &n->file, &s, n->wake_fds[n->cfg.threads]);
+		state_writer_begin(&n->writer, &s);
 	}
 }
 

@@ -411,8 +411,10 @@ static int build(struct node *n, char *why, size_t why_bytes)
 		r = newcomers_init(n, why, why_bytes);
 	if (r == 0)
 		r = write_first_state(n, why, why_bytes);
-	if (r == 0 && n->has_file)
+	if (r == 0 && n->has_file) {
 		kept_remove(n);
+		state_writer_start(&n->writer, &n->file, n->wake_fds[n->cfg.threads]);
+	}
 	return r;
 }
 
@@ -465,8 +467,7 @@ void node_free(struct node *n)
 		return;
 	newcomers_stop(n);
 	(void)threads_stop(n, UINT64_MAX);
-	if (n->writer.busy)
-		(void)state_writer_finish(&n->writer);
+	state_writer_stop(&n->writer);
 	door_free(n->door);
 	users_free(n);
 	peering_free(n->peering);
