@@ -11,7 +11,7 @@
 /* 2020-01-01 UTC, where ballots count from (protocol.md 2.2). */
 #define BALLOT_EPOCH_US UINT64_C(1577836800000000)
 
-enum { HANG_MS = 5000 }; /* a write that takes longer hangs */
+enum { HANG_MIN_MS = 5000, HANG_MAX_MS = 15000 };
 
 uint64_t node_wall_n(void)
 {
@@ -130,6 +130,15 @@ static void watch_writer(struct node *n, uint64_t now_mclk)
 		n->asked_n = 0;
 }
 
+/* A write of @ceiling_n hangs once it has taken half of the time that the old ceiling lasts. */
+static uint64_t hang_ms(const struct node *n, uint64_t ceiling_n)
+{
+	uint64_t rise_n = ceiling_n - n->durable_n;
+	uint64_t ms = rise_n < CEILING_STEP_N ? (CEILING_STEP_N - rise_n) / 1000 / 2 : 0;
+
+	return ms < HANG_MIN_MS ? HANG_MIN_MS : ms < HANG_MAX_MS ? ms : HANG_MAX_MS;
+}
+
 static void raise_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
 {
 	if (!n->has_file || ceiling_n <= n->durable_n) {
@@ -138,7 +147,7 @@ static void raise_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
 	} else if (now_mclk >= n->retry_at && !durable_pending(n)) {
 		struct state s = n->state;
 		s.ceiling_n = ceiling_n;
-		n->retry_at = now_mclk + HANG_MS * MS;
+		n->retry_at = now_mclk + hang_ms(n, ceiling_n) * MS;
 		state_writer_begin(&n->writer, &s);
 	}
 }

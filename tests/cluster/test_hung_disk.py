@@ -2,6 +2,7 @@
 """A master's write of its ballot ceiling does not return. Environment, beside the harness': LIBRARY_PROGRAMS."""
 import os
 import signal
+import time
 from pathlib import Path
 
 from harness import Cluster, RespError, eventually, main
@@ -10,7 +11,9 @@ from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
 
 
-class HungDisk(Checking):
+class Hanging(Checking):
+    ahead_ms = AHEAD_MS
+
     def setUp(self) -> None:
         """Master 3 comes with a clock that is ahead, so master 1 has to raise its ceiling."""
         super().setUp()
@@ -23,11 +26,22 @@ class HungDisk(Checking):
         self.client = self.enterContext(self.victim.client())
         eventually(lambda: not isinstance(self.client.cmd("LOCK", "old", "v", 60000), RespError), "a lock before")
         self.flag.touch()
-        three.env = {"LOCKER_TEST_WALL_OFFSET_MS": str(AHEAD_MS)}
+        three.env = {"LOCKER_TEST_WALL_OFFSET_MS": str(self.ahead_ms)}
         with three.start().client() as ahead:
             eventually(lambda: ahead.cmd("LOCK", "ahead", "v", 1) and self.flag.read_text(), "the write hangs")
         self.cluster.wait_active()
 
+
+class SlowDisk(Hanging):
+    ahead_ms = 31000
+
+    def test_a_slow_write_that_no_vote_waits_for_is_no_failure(self) -> None:
+        """Danger: a master with a slow disk never passes `nodes check`."""
+        time.sleep(max(0, self.flag.stat().st_mtime + 6 - time.time()))
+        self.assertInTime(state_file_errors(self.victim) == 0, "it counts as one")
+
+
+class HungDisk(Hanging):
     def test_a_restarted_peer_gets_its_link(self) -> None:
         """Danger: the thread that waits for the disk is also the one that lets peers and clients by TLS in."""
         self.cluster[2].kill()
