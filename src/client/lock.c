@@ -180,7 +180,7 @@ static void orphan(struct locker_lock *l)
 	if (!r)
 		return;
 	l->request = NULL;
-	bool leave = r->command.verb != LOCKER_LOCK && is_left(l);
+	bool leave = l->state != LOCK_TAKING && is_left(l);
 	r->done = r->command.verb == LOCKER_RELEASE || leave ? NULL : orphan_done;
 	r->context = l->value_is_given ? NULL : r;
 	/* The release waits for it, and a repetition would undo leave(). */
@@ -516,13 +516,14 @@ static void lock_released(
 /* Clocks may drift apart during a wait, and the node takes that off the grant: by default a whole
  * lease for a wait of 500. The grant also lacks the time that the LOCK lay unread at a node that
  * hung. The masters keep the whole lease, so an extension brings it back. */
-static bool is_worn_by_wait(const struct request *r, const struct locker_reply *reply)
+static bool is_worn_by_wait(
+	const struct locker_lock *l, const struct request *r, const struct locker_reply *reply)
 {
 	int64_t ttl_ms = r->command.ttl_ms;
-	int64_t thirds = reply->valid_ms > LONG_WAIT_LEASES * ttl_ms ? 2 : 1;
+	int64_t least_ms =
+		reply->valid_ms > LONG_WAIT_LEASES * ttl_ms ? ttl_ms / 3 * 2 : l->ttl_ms / 3;
 
-	return reply->outcome == LOCKER_OK && r->command.wait_ms > 0 &&
-	       reply->left_ms < ttl_ms / 3 * thirds;
+	return reply->outcome == LOCKER_OK && r->command.wait_ms > 0 && reply->left_ms < least_ms;
 }
 
 /* @r: the LOCK, or the EXTEND of a grant that is worn. */
@@ -532,7 +533,7 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 	enum locker_outcome outcome = reply->outcome;
 
 	l->request = NULL;
-	if (is_worn_by_wait(r, reply)) {
+	if (is_worn_by_wait(l, r, reply)) {
 		struct locker_command extend = command_of(l, LOCKER_EXTEND);
 		extend.token = reply->token;
 		extend.ttl_ms = r->command.ttl_ms;

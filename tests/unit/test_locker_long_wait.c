@@ -101,6 +101,24 @@ static void test_lock_with_half_of_its_lease_is_reported_at_once(void **state)
 	assert_int_equal(locker_lock_remaining_ms(lock), 449);
 }
 
+static void test_lock_that_nobody_was_told_of_has_no_least_time(void **state)
+{
+	locker_lock_hold_at_least(lock, 900);
+	grant_after_a_hang(800);
+	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k v");
+	locker_lock_free(lock);
+	lock = NULL;
+	world_answer(&world, extend, GRANT("7", "899"));
+	world_expect(&world, 0, "RELEASE k v TOKEN 7");
+}
+
+static void test_lock_is_not_worn_for_its_long_least_time(void **state)
+{
+	locker_lock_hold_at_least(lock, 3000);
+	grant_after_a_hang(100);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -112,6 +130,8 @@ int main(void)
 		TEST(test_lock_freed_after_a_long_wait_is_given_back),
 		TEST(test_lock_from_a_node_that_hung_does_not_end_at_once),
 		TEST(test_lock_with_half_of_its_lease_is_reported_at_once),
+		TEST(test_lock_that_nobody_was_told_of_has_no_least_time),
+		TEST(test_lock_is_not_worn_for_its_long_least_time),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
