@@ -52,6 +52,16 @@ static int64_t patience_earned_ns(const struct locker_client *c, const struct re
 	return ns < most_ns ? ns : most_ns;
 }
 
+/* False: there is another node, and @r has to move there. New connections stay with this one. */
+static bool ask_next_node_too(struct locker_client *c, struct request *r)
+{
+	size_t preferred = c->preferred;
+	bool is_asked = !r->is_hedge && request_hedge(c, r);
+
+	c->preferred = preferred;
+	return is_asked || client_count_hosts(c) == 1;
+}
+
 /* One thread of the node may hang while the others serve, so some time stays for the next node.
  * An extension goes there at once as well. An update is repeated after its end. */
 static bool wait_longer(struct locker_client *c, struct request *r)
@@ -63,7 +73,7 @@ static bool wait_longer(struct locker_client *c, struct request *r)
 
 	if (at_ns > last_ns)
 		at_ns = last_ns;
-	if (at_ns <= c->now_ns || (extends && (r->is_hedge || !request_hedge(c, r))))
+	if (at_ns <= c->now_ns || (extends && !ask_next_node_too(c, r)))
 		return false;
 	timer_set(&c->timers, &r->timer, at_ns);
 	return true;

@@ -163,8 +163,8 @@ static void answer_without_a_quorum_does_not_speak_for_the_node(void **state)
 	world_expect_start(&world, 1, "RELEASE a");
 }
 
-/* Danger: one thread of a node hangs, the others speak for the node, and its locks run out. */
-static void late_extension_goes_to_the_next_node_too(void **state)
+/* The patience for an automatic extension ends, and the node has served a later one. */
+static void serve_beside_a_slow_extension(void)
 {
 	const struct locker_lock_options options = {
 		.key = locker_text("a"), .ttl_ms = TTL_MS, .extend = true};
@@ -184,6 +184,12 @@ static void late_extension_goes_to_the_next_node_too(void **state)
 	world_expect(&world, 0, "OVERTAKE");
 	say(PUSHED("2", "+OK\r\n") PUSHED("1", GRANT("7", "2999")));
 	pass(TTL_MS / 4 - OVERTAKE_MS - 500);
+}
+
+/* Danger: one thread of a node hangs, the others speak for the node, and its locks run out. */
+static void late_extension_goes_to_the_next_node_too(void **state)
+{
+	serve_beside_a_slow_extension();
 	const struct fake_command *copy = world_expect_start(&world, 1, "EXTEND a");
 	extend(2); /* still at the first node */
 	last = copy;
@@ -211,6 +217,28 @@ static void plain_commands_keep_their_order(void **state)
 	world_expect(&world, 0, "OVERTAKE");
 }
 
+static void hedge_leads_no_other_request_to_a_node_that_hangs(void **state)
+{
+	const struct locker_command wait = {
+		.verb = LOCKER_WAITFOR, .key = locker_text("x"), .wait_ms = 1};
+
+	world.nodes[1].silent = true;
+	serve_beside_a_slow_extension();
+	assert_int_equal(locker_submit(world.client, &wait, heard_fn, &heard[3]), LOCKER_OK);
+	world_expect_start(&world, 0, "WAITFOR x");
+}
+
+/* Danger: it begins anew at the same node, each time before its answer. */
+static void late_extension_stays_at_the_only_node(void **state)
+{
+	world.client->n_nodes = 1;
+	serve_beside_a_slow_extension();
+	world.client->n_nodes = WORLD_NODES;
+	world_expect_nothing(&world);
+	say(GRANT("8", "2999"));
+	assert_int_equal(locker_lock_remaining_ms(locks[0]), 2999 - TTL_MS / 4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -225,6 +253,8 @@ int main(void)
 		TEST(answer_without_a_quorum_does_not_speak_for_the_node),
 		TEST(late_extension_goes_to_the_next_node_too),
 		TEST(plain_commands_keep_their_order),
+		TEST(hedge_leads_no_other_request_to_a_node_that_hangs),
+		TEST(late_extension_stays_at_the_only_node),
 	};
 	return cmocka_run_group_tests_name("locker_overtake", tests, NULL, NULL);
 }
