@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/hash.h"
+
 /* A node reports what its own copy shows. After a change to another node that may be older than
  * what has been reported already: tokens only grow, so what is of an earlier one is old. */
 
@@ -102,6 +104,13 @@ static void node_is_silent(struct follower *f, bool from_the_start)
 		report_trouble(f, &trouble);
 }
 
+/* The values of one token have no order that a client could see. */
+static bool is_other_value(const struct follower *f, const struct news *news)
+{
+	return news->state == NEWS_HELD && f->state == LOCKER_OK && news->token == f->token &&
+	       !is_shown(f, news->value);
+}
+
 static void key_reported(struct locker_client *c, struct request *r, const struct news *news)
 {
 	struct follower *f = r->context;
@@ -121,7 +130,9 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	f->in_trouble = false;
 	f->silent_nodes = 0;
 	bool is_earlier = news->token > 0 && news->token < f->token && f->state == LOCKER_OK;
-	if (is_earlier || (news->state == NEWS_HELD && has_ended(f, news->token))) {
+	f->ahead = (f->ahead || is_first) && (is_earlier || is_other_value(f, news));
+	f->node_hash = news->state == NEWS_HELD ? hash_bytes(news->value) : 0;
+	if (is_earlier || f->ahead || (news->state == NEWS_HELD && has_ended(f, news->token))) {
 		/* Only one node's copy had run out: or this one has missed the release. */
 		f->node = BEHIND;
 		look_in(f, 0);
@@ -165,8 +176,13 @@ static void majority_replied(
 		look_later(f);
 		return;
 	}
-	if (reply->outcome == LOCKER_OK)
-		is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
+	if (reply->outcome == LOCKER_OK) {
+		struct bytes value = bytes_of(reply->value, reply->value_bytes);
+		bool node_agrees = hash_bytes(value) == f->node_hash;
+
+		is_held(f, reply->token, value);
+		f->ahead = !node_agrees;
+	}
 	int64_t end_ms = reply->outcome == LOCKER_OK ? reply->remaining_ms + PAUSE_MS : PAUSE_MS;
 	int64_t most_ms = f->thorough ? THOROUGH_MS : SILENCE_MS;
 	if (f->node != BEHIND)

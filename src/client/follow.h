@@ -21,7 +21,9 @@ struct follower {
 	bool overtaken; /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
-	size_t silent_nodes;   /* that have said, one after another, that they have no copy */
+	bool ahead;          /* the value came from elsewhere, and the node has not shown it yet */
+	uint64_t node_hash;  /* of the value that the node has shown last */
+	size_t silent_nodes; /* that have said, one after another, that they have no copy */
 	unsigned told_attempt; /* of watch, when the last news came; 0: none */
 	int64_t refused_ms;    /* the pause after the next refusal */
 	struct timer look;

@@ -10,6 +10,7 @@
 
 #define NEWS(what)            ">5\r\n$7\r\nobserve\r\n$1\r\nk\r\n" what
 #define GRANTED(value, token) NEWS("$7\r\ngranted\r\n$3\r\n" value "\r\n:" token "\r\n")
+#define UPDATED(value)        NEWS("$7\r\nupdated\r\n$3\r\n" value "\r\n:9\r\n")
 #define ENDED(token)          NEWS("$7\r\nexpired\r\n_\r\n:" token "\r\n")
 #define IS_FREE               NEWS("$8\r\nreleased\r\n_\r\n_\r\n")
 #define HOLDER(value, token)                                                                       \
@@ -310,6 +311,45 @@ static void test_observer_asks_again_after_a_refusal(void **state)
 	assert_seen(2, LOCKER_OK, "you");
 }
 
+static void test_observer_takes_no_older_value_from_the_next_node(void **state)
+{
+	follow(0, GRANTED("new", "9"));
+	fake_refuse(&world.nodes[0]);
+	struct fake_command *watch = follow(1, GRANTED("old", "9"));
+	assert_seen(1, LOCKER_OK, "new");
+	world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), HOLDER("3rd", "9"));
+	world_settle(&world);
+	assert_seen(2, LOCKER_OK, "3rd");
+	world_answer(&world, watch, UPDATED("3rd") UPDATED("4th"));
+	world_settle(&world);
+	assert_seen(3, LOCKER_OK, "4th");
+}
+
+static void test_observer_takes_no_older_value_than_a_majority_has_told(void **state)
+{
+	struct fake_command *watch = follow(0, GRANTED("1st", "9"));
+
+	world_pass(&world, 2000);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), HOLDER("3rd", "9"));
+	world_settle(&world);
+	world_answer(&world, watch, UPDATED("2nd"));
+	world_settle(&world);
+	assert_seen(2, LOCKER_OK, "3rd");
+}
+
+/* Danger: each write costs a quorum read from then on, for the node is always one value ahead. */
+static void test_observer_trusts_its_node_again_when_a_majority_agrees(void **state)
+{
+	follow(0, GRANTED("1st", "9"));
+	fake_refuse(&world.nodes[0]);
+	struct fake_command *watch = follow(1, GRANTED("2nd", "9"));
+	world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), HOLDER("2nd", "9"));
+	world_settle(&world);
+	world_answer(&world, watch, UPDATED("3rd"));
+	world_settle(&world);
+	assert_seen(3, LOCKER_OK, "3rd");
+}
+
 int main(void)
 {
 #define WORLD(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -330,6 +370,9 @@ int main(void)
 		WORLD(test_observer_goes_back_to_no_value_that_was_written_over),
 		WORLD(test_observer_misuse),
 		WORLD(test_observer_does_not_stay_at_a_next_node_without_a_copy),
+		WORLD(test_observer_takes_no_older_value_from_the_next_node),
+		WORLD(test_observer_takes_no_older_value_than_a_majority_has_told),
+		WORLD(test_observer_trusts_its_node_again_when_a_majority_agrees),
 	};
 	return cmocka_run_group_tests_name("locker_observer", tests, NULL, NULL);
 }
