@@ -14,7 +14,8 @@ enum {
 	/* A refusal may pass, as in a change of password, or last, as at an old node. */
 	REFUSED_MIN_MS = 1000,
 	REFUSED_MAX_MS = 60000,
-	THOROUGH_MS = 2000, /* between two questions to a majority */
+	SUCCESSOR_MS = 1000, /* a quorum read would disturb the race after an expiry */
+	THOROUGH_MS = 2000,  /* between two questions to a majority */
 };
 
 static void look_in(struct follower *f, int64_t ms)
@@ -104,6 +105,17 @@ static void node_is_silent(struct follower *f, bool from_the_start)
 		report_trouble(f, &trouble);
 }
 
+/* If no holder follows an expiry, the node may only have missed the extensions. */
+static void has_been_freed(struct follower *f, const struct news *news)
+{
+	f->token = news->token;
+	is_free(f);
+	if (news->expired && !f->thorough) {
+		f->node = BEHIND;
+		look_in(f, SUCCESSOR_MS);
+	}
+}
+
 /* The values of one token have no order that a client could see. */
 static bool is_other_value(const struct follower *f, const struct news *news)
 {
@@ -139,8 +151,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	} else if (news->state == NEWS_HELD) {
 		is_held(f, news->token, news->value);
 	} else if (news->token >= f->token && news->token > 0) {
-		f->token = news->token;
-		is_free(f);
+		has_been_freed(f, news);
 	} else if (news->token == 0 &&
 		   (f->state == LOCKER_OK || (f->thorough && f->state != LOCKER_NONE))) {
 		/* Free where it looks for the first time: or it has missed the vote. */
@@ -187,6 +198,8 @@ static void majority_replied(
 	int64_t most_ms = f->thorough ? THOROUGH_MS : SILENCE_MS;
 	if (f->node != BEHIND)
 		look_later(f);
+	else if (f->state == LOCKER_NONE && !f->thorough)
+		look_in(f, SILENCE_MS); /* without a majority, all elections get here together */
 	else /* It hears of the end only once it has heard of the holder. */
 		look_in(f, end_ms < most_ms ? end_ms : most_ms);
 }

@@ -183,6 +183,7 @@ typedef void (*request_fn)(
 /* What a node says of an observed key. */
 struct news {
 	enum { NEWS_HELD, NEWS_FREE, NEWS_LOST } state;
+	bool expired;       /* NEWS_FREE: not by a release */
 	struct bytes value; /* NEWS_HELD */
 	uint64_t token;     /* of who holds it, or did; 0: it was free when the node first looked */
 };

@@ -38,6 +38,7 @@ static bool read_news(const struct resp_value *v, struct bytes *ret_key, struct 
 	*ret = (struct news){.state = event < 2   ? NEWS_HELD
 				      : event < 4 ? NEWS_FREE
 						  : NEWS_LOST,
+		.expired = event == 3,
 		.value = v[4].str,
 		.token = v[5].type == RESP_INT ? (uint64_t)v[5].num : 0};
 	if (ret->token > BALLOT_MAX) /* it would be newer than all that follow */

@@ -467,6 +467,32 @@ static void test_election_misuse(void **state)
 	assert_int_equal(locker_client_free(world.client), LOCKER_USAGE);
 }
 
+/* Danger: the node misses the leader's extensions, and nobody seems to lead for the whole term. */
+static void test_election_asks_a_majority_when_no_leader_follows_an_expiry(void **state)
+{
+	refollow();
+	world_answer(&world, follow(0, GRANTED("you", "9")), ENDED("9"));
+	world_settle(&world);
+	world_pass(&world, 1000);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), "-BUSY x\r\n");
+	world_settle(&world);
+	world_pass(&world, 4999);
+	world_expect_nothing(&world);
+	world_pass(&world, 1);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), HOLDER("you", "9", "500"));
+	world_settle(&world);
+	assert_leader("you", 9, 3);
+}
+
+static void test_election_asks_nobody_when_a_leader_follows_an_expiry(void **state)
+{
+	refollow();
+	world_answer(&world, follow(0, GRANTED("you", "9")), ENDED("9") GRANTED("she", "10"));
+	world_settle(&world);
+	world_pass(&world, 1000);
+	world_expect_nothing(&world);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -491,6 +517,8 @@ int main(void)
 		TEST(test_election_is_followed_again_after_a_late_answer),
 		TEST(test_election_misuse),
 		TEST(test_election_stands_again_as_soon_as_its_term_is_given_back),
+		TEST(test_election_asks_a_majority_when_no_leader_follows_an_expiry),
+		TEST(test_election_asks_nobody_when_a_leader_follows_an_expiry),
 	};
 	return cmocka_run_group_tests_name("locker_election", tests, NULL, NULL);
 }
