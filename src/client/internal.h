@@ -82,8 +82,10 @@ struct node {
 	struct endpoint start;   /* a dial begins here, if the name still has this address */
 	struct endpoint watched; /* pings go to the address of this waiter; none without waiters */
 	struct timer pulse;
-	bool is_spare; /* looked up ahead, and not dialled since */
-	bool pinged;   /* and has not answered yet */
+	bool is_spare;    /* looked up ahead, and not dialled since */
+	bool pinged;      /* and has not answered yet */
+	bool has_threads; /* several, by its last answer to VERB_REACH */
+	unsigned pulses;
 };
 
 struct locker_client {
@@ -167,6 +169,7 @@ enum lane {
 #define VERB_SHORTEN  ((enum locker_verb)(LOCKER_LAG + 4))
 #define VERB_REACH    ((enum locker_verb)(LOCKER_LAG + 5))
 #define VERB_OVERTAKE ((enum locker_verb)(LOCKER_LAG + 6))
+#define VERB_PING_ALL ((enum locker_verb)(LOCKER_LAG + 7))
 
 /* ---- requests ---- */
 
@@ -245,8 +248,8 @@ struct request *request_observe(struct locker_client *c, struct locker_bytes key
 /* @raw is taken over on success. */
 struct request *request_raw(
 	struct locker_client *c, struct raw *raw, int64_t wait_ms, request_fn done, void *context);
-/* VERB_PING: is the node there? VERB_REACH: LOCKER_NOQUORUM if it reaches too few masters,
- * LOCKER_NONE if its version does not tell. */
+/* VERB_PING: is the node there? VERB_PING_ALL: are all its threads? VERB_REACH: LOCKER_NOQUORUM if
+ * it reaches too few masters, LOCKER_NONE if its version does not tell. */
 struct request *request_pulse(struct locker_client *c, enum locker_verb verb, struct node *node,
 	request_fn done, void *context);
 /* The same on this very connection, which is its context. */
@@ -503,6 +506,8 @@ bool standing_push(struct conn *conn, const struct resp_value *v);
 
 /* Somebody waits at @node. */
 void pulse_begin(struct locker_client *c, struct node *node);
+/* @info: the answer to VERB_REACH. */
+void pulse_note_threads(struct node *node, const struct resp_value *info);
 void pulse_fire(struct locker_client *c, struct timer *t);
 
 /* ---- names ---- */

@@ -199,7 +199,7 @@ bool reply_parse(enum locker_verb verb, const struct resp_value *v, struct locke
 	reply->outcome = LOCKER_OK;
 	if (verb == VERB_REACH)
 		reply->outcome = reach_of(v);
-	if (verb == VERB_RAW || verb == VERB_REACH)
+	if (verb == VERB_RAW || verb == VERB_REACH || verb == VERB_PING_ALL)
 		return true;
 	if (verb == VERB_PING)
 		return parse_word(v, "PONG");

@@ -8,7 +8,10 @@
  * A node that is cut off from the masters answers, and keeps its waiters. They leave it for a node
  * that has a quorum. While there is none they keep their places in line. */
 
-enum { PULSES_PER_ANSWER = 2 }; /* how often, in the time that an answer may take */
+enum {
+	PULSES_PER_ANSWER = 2,   /* how often, in the time that an answer may take */
+	PULSES_PER_PING_ALL = 4, /* which costs the node about a ping for each thread */
+};
 
 static bool waits_at(
 	const struct locker_client *c, const struct conn *conn, const struct node *node)
@@ -122,6 +125,20 @@ static void ping_behind_balancer(struct locker_client *c, const struct node *nod
 	}
 }
 
+void pulse_note_threads(struct node *node, const struct resp_value *info)
+{
+	const struct resp_value *shards = resp_map_get(info, "shards");
+
+	node->has_threads = shards && shards->type == RESP_INT && shards->num > 1;
+}
+
+/* The thread that answers a ping need not be one that a waiter depends on. */
+static enum locker_verb next_ping(struct node *node)
+{
+	return ++node->pulses % PULSES_PER_PING_ALL == 0 && node->has_threads ? VERB_PING_ALL
+									      : VERB_PING;
+}
+
 void pulse_fire(struct locker_client *c, struct timer *t)
 {
 	struct node *node = container_of(t, struct node, pulse);
@@ -134,7 +151,7 @@ void pulse_fire(struct locker_client *c, struct timer *t)
 	watch(c, node, waiting);
 	if (c->n_nodes == 1)
 		ping_behind_balancer(c, node);
-	node->pinged = request_pulse(c, VERB_PING, node, pulse_felt, NULL) != NULL;
+	node->pinged = request_pulse(c, next_ping(node), node, pulse_felt, NULL) != NULL;
 	if (!node->pinged)
 		pulse_begin(c, node);
 }

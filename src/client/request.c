@@ -17,6 +17,7 @@ enum lane request_lane(const struct locker_client *c, const struct request *r)
 {
 	switch ((int)r->command.verb) {
 	case VERB_PING:
+	case VERB_PING_ALL:
 	case VERB_REACH:
 		return LANE_PULSE;
 	case VERB_OBSERVE:
@@ -132,6 +133,7 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 		[LOCKER_WAITRELEASE] = "WAITRELEASE",
 		[LOCKER_LAG] = "LAG",
 		[VERB_PING] = "PING",
+		[VERB_PING_ALL] = "INFO",
 		[VERB_OBSERVE] = "OBSERVE",
 		[VERB_REACH] = "SHARDINFO",
 		[VERB_OVERTAKE] = "OVERTAKE"};
@@ -143,6 +145,8 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 	if (k->verb == VERB_SHORTEN)
 		return encode_shorten(k, r->lease_end_ns - c->now_ns, out);
 	add_text(&w, verbs[k->verb]);
+	if (k->verb == VERB_PING_ALL)
+		add_text(&w, "keyspace");
 	if (verb_has_key(k->verb) && !r->node)
 		add_bytes(&w, k->key);
 	if (verb_has_value(k->verb))
@@ -331,6 +335,8 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	if (reply.outcome == LOCKER_OK && changes(r) &&
 		r->sent_at.boot_ns > r->conn->served.boot_ns)
 		r->conn->served = r->sent_at;
+	if (r->command.verb == VERB_REACH)
+		pulse_note_threads(r->node, v);
 	if (r->raw)
 		raw_replied(c, r, &reply);
 	if (reply.outcome == LOCKER_BUSY && r->gives_up && r->busy_repeats < BUSY_REPEATS &&

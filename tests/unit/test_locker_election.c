@@ -493,6 +493,28 @@ static void test_election_asks_nobody_when_a_leader_follows_an_expiry(void **sta
 	world_expect_nothing(&world);
 }
 
+/* Danger: another thread answers the pings, and the election has no leader until the hang ends. */
+static void test_election_leaves_a_node_of_which_one_thread_hangs(void **state)
+{
+	const int64_t pulse_ms = world.client->answer_ns / NS_PER_MS / 2;
+
+	world.nodes[0].shardinfo = "%1\r\n$6\r\nshards\r\n:2\r\n";
+	refollow();
+	follow(0, GRANTED("you", "9"));
+	for (int hangs = 0; hangs < 2; hangs++) {
+		for (int i = 0; i < 4; i++) {
+			world_expect_nothing(&world);
+			world_pass(&world, pulse_ms);
+		}
+		struct fake_command *info = world_expect(&world, 0, "INFO keyspace");
+		if (!hangs)
+			world_answer(&world, info, "$0\r\n\r\n");
+	}
+	world_pass(&world, 2 * pulse_ms);
+	follow(1, GRANTED("she", "10"));
+	assert_leader("she", 10, 2);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -519,6 +541,7 @@ int main(void)
 		TEST(test_election_stands_again_as_soon_as_its_term_is_given_back),
 		TEST(test_election_asks_a_majority_when_no_leader_follows_an_expiry),
 		TEST(test_election_asks_nobody_when_a_leader_follows_an_expiry),
+		TEST(test_election_leaves_a_node_of_which_one_thread_hangs),
 	};
 	return cmocka_run_group_tests_name("locker_election", tests, NULL, NULL);
 }
