@@ -125,16 +125,18 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * goes on at the next node, and stays there. Where somebody waits for long, the node is asked now
  * and then whether it is alive, so that one that stands still is left within one and a half answer
  * timeouts. One that has lost its links to the masters is left as soon after it has noticed that,
- * if another node has a quorum. A wait for a shared value ends then, as at a node that dies. With a
- * single address, as of a balancer, the client dials anew when its node has no quorum, at most four
- * times a second; but waiters and locker_ask() stay where they are. Behind a balancer a node that
- * stands still may keep WAITFOR, WAITRELEASE and locker_ask(); behind several, all waiters and
- * observers. So name each node if you can. Who has lost the node where he waited waits on until his
- * time is over, also while no other node can be reached or has a quorum. Nodes of a version that
- * knows no LOCK ... ASYNC get a connection for each wait in line. Where a node has a port for each
- * of its threads (--shard-ports), the first and the last of these connections get others beside
- * them, one for each thread, so that commands reach the thread that serves their key; where such a
- * port cannot be reached, or stops answering, they go the ordinary way.
+ * if another node has a quorum. A node of which only one thread hangs is left within three answer
+ * timeouts, if the client has several addresses. A wait for a shared value ends in these cases, as
+ * at a node that dies. With a single address, as of a balancer, the client dials anew when its node
+ * has no quorum, at most four times a second; but waiters and locker_ask() stay where they are.
+ * Behind a balancer a node that stands still may keep WAITFOR, WAITRELEASE and locker_ask(); behind
+ * several, all waiters and observers. So name each node if you can. Who has lost the node where he
+ * waited waits on until his time is over, also while no other node can be reached or has a quorum.
+ * Nodes of a version that knows no LOCK ... ASYNC get a connection for each wait in line. Where a
+ * node has a port for each of its threads (--shard-ports), the first and the last of these
+ * connections get others beside them, one for each thread, so that commands reach the thread that
+ * serves their key; where such a port cannot be reached, or stops answering, they go the ordinary
+ * way.
  *
  * A name with several addresses of one family stands for as many nodes: commands go on at the next
  * address as they do at the next node. A list is still better. With one name, waiters stay at a
