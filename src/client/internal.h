@@ -506,8 +506,6 @@ bool standing_push(struct conn *conn, const struct resp_value *v);
 
 /* Somebody waits at @node. */
 void pulse_begin(struct locker_client *c, struct node *node);
-/* @info: the answer to VERB_REACH. */
-void pulse_note_threads(struct node *node, const struct resp_value *info);
 void pulse_fire(struct locker_client *c, struct timer *t);
 
 /* ---- names ---- */

@@ -125,13 +125,6 @@ static void ping_behind_balancer(struct locker_client *c, const struct node *nod
 	}
 }
 
-void pulse_note_threads(struct node *node, const struct resp_value *info)
-{
-	const struct resp_value *shards = resp_map_get(info, "shards");
-
-	node->has_threads = shards && shards->type == RESP_INT && shards->num > 1;
-}
-
 /* The thread that answers a ping need not be one that a waiter depends on. */
 static enum locker_verb next_ping(struct node *node)
 {

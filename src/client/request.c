@@ -320,6 +320,13 @@ static enum locker_outcome of_all_tries(const struct request *r, enum locker_out
 	return r->command.verb == LOCKER_LOCK && last != LOCKER_NOQUORUM ? LOCKER_TIMEOUT : last;
 }
 
+static void note_threads(struct node *node, const struct resp_value *info)
+{
+	const struct resp_value *shards = resp_map_get(info, "shards");
+
+	node->has_threads = shards && shards->type == RESP_INT && shards->num > 1;
+}
+
 int request_answer(struct locker_client *c, struct request *r, const struct resp_value *v)
 {
 	struct locker_reply reply;
@@ -336,7 +343,7 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 		r->sent_at.boot_ns > r->conn->served.boot_ns)
 		r->conn->served = r->sent_at;
 	if (r->command.verb == VERB_REACH)
-		pulse_note_threads(r->node, v);
+		note_threads(r->node, v);
 	if (r->raw)
 		raw_replied(c, r, &reply);
 	if (reply.outcome == LOCKER_BUSY && r->gives_up && r->busy_repeats < BUSY_REPEATS &&
