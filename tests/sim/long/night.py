@@ -11,7 +11,7 @@ import sittings
 
 BUILD, TARGET = "build-night", "tests/sim/sim"
 ROUNDS = 15
-RUNS = 2000  # of a part: some two minutes
+RUNS = 2000  # of a part: some minutes, up to twenty at the level of shards
 SOURCES = {
     "engine": sittings.ENGINE_SOURCES,
     "shard": (*sittings.ENGINE_SOURCES, "src/acl/*.[ch]", "src/env/*.h", "src/frontend/*.[ch]", "src/mail/*.[ch]",
