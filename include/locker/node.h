@@ -125,8 +125,8 @@ LOCKER_API void locker_node_stop(struct locker_node *node);
  * LOCKER_REFUSED: it could not go on, and @why says more (another node has its id, ...);
  * LOCKER_TIMEOUT: it was told, and a thread of it did not end within 10 seconds (a callback that
  * does not return?): a second wait lasts until it has. An on_log that does not return
- * may hold up the first one, too. LOCKER_USAGE: it was not started, or this is a
- * callback of it. */
+ * may hold up the first one, too, and a disk that hangs does. LOCKER_USAGE: it was not started,
+ * or this is a callback of it. */
 LOCKER_API enum locker_outcome locker_node_wait(
 	struct locker_node *node, char *why, size_t why_bytes);
 

@@ -314,7 +314,10 @@ int node_finish(struct node *n)
 {
 	durable_settle(n, clocks(n).mclk);
 	struct clocks now = clocks(n);
-	durable_good_order(n, voting_left_ms(n, &now));
+	/* First: no note may rest on a configuration that the shards have not acted by. */
+	uint32_t left_ms = voting_left_ms(n, &now);
+	durable_flush(n, now.mclk);
+	durable_good_order(n, left_ms);
 	state_writer_stop(&n->writer);
 	state_file_close(&n->file);
 	log_info("stopped");

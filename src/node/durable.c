@@ -161,6 +161,22 @@ void durable_settle(struct node *n, uint64_t now_mclk)
 	(void)finish_writer(n, now_mclk);
 }
 
+void durable_flush(struct node *n, uint64_t now_mclk)
+{
+	struct members_register reg;
+
+	if (n->failed_running)
+		return; /* the register that waits may be older than the abstention of a fatal stop
+			 */
+	n->retry_at = 0;
+	/* The register that waits, and the changes behind it. */
+	for (unsigned i = 0; i < 2 && members_wants_write(n->members, &reg); i++) {
+		if (!durable_register(n, &reg, now_mclk))
+			return;
+		members_written(n->members, now_mclk);
+	}
+}
+
 void durable_serve(struct node *n, uint64_t now_mclk)
 {
 	if (n->writer.busy) {

@@ -348,6 +348,8 @@ bool durable_pending(const struct node *n);
 void durable_serve(struct node *n, uint64_t now_mclk);
 /* The node stops: wait for a write that durable_serve() has begun. */
 void durable_settle(struct node *n, uint64_t now_mclk);
+/* Then write a register that has waited: nobody tells the next start again that it must abstain. */
+void durable_flush(struct node *n, uint64_t now_mclk);
 /* Nothing votes any more: note a stop in good order. @left_ms: voting_left_ms(). */
 void durable_good_order(struct node *n, uint32_t left_ms);
 

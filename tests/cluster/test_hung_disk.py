@@ -5,13 +5,23 @@ import signal
 import time
 from pathlib import Path
 
-from harness import Cluster, RespError, eventually, main
+from harness import Cluster, Node, RespError, eventually, main
 from single_faults import PROGRAMS
 from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
+from test_state_files import QUICK, read, state_path, write
 
 
-class Hanging(Checking):
+class Disks(Checking):
+    def hanging_flag(self, node: Node) -> Path:
+        """From its next start on, the writes of `node` hang while this file exists."""
+        flag = Path(node.log_path + ".hung")
+        self.addCleanup(flag.unlink, missing_ok=True)
+        node.env = {"LD_PRELOAD": os.path.join(PROGRAMS, "hung_disk.so"), "HUNG_DISK": str(flag)}
+        return flag
+
+
+class Hanging(Disks):
     ahead_ms = AHEAD_MS
 
     def setUp(self) -> None:
@@ -19,9 +29,7 @@ class Hanging(Checking):
         super().setUp()
         self.cluster = self.enterContext(Cluster(3, start=False))
         self.victim, two, three = self.cluster.nodes
-        self.flag = Path(self.victim.log_path + ".hung")
-        self.addCleanup(self.flag.unlink, missing_ok=True)
-        self.victim.env = {"LD_PRELOAD": os.path.join(PROGRAMS, "hung_disk.so"), "HUNG_DISK": str(self.flag)}
+        self.flag = self.hanging_flag(self.victim)
         self.cluster.wait_active(nodes=[self.victim.start(), two.start()])
         self.client = self.enterContext(self.victim.client())
         eventually(lambda: not isinstance(self.client.cmd("LOCK", "old", "v", 60000), RespError), "a lock before")
@@ -81,6 +89,37 @@ class HungDisk(Hanging):
         eventually(lambda: "the stop waits for a write" in self.victim.log(), "it says why it stays")
         self.flag.unlink()
         self.assertEqual(self.victim.wait_exit(), 0)
+
+
+class OldCopy(Disks):
+    def test_a_stop_writes_the_abstention_that_has_waited(self) -> None:
+        """Danger: a master with an old copy of its file votes on the members after a restart."""
+        cluster = self.enterContext(Cluster(3, **QUICK))
+        one, two, three = cluster.nodes
+        three.kill()
+        copy = read(state_path(three))
+        three.start()
+        cluster.wait_active()
+        three.kill()
+        two.kill()
+        one.pause()
+        write(state_path(three), copy)
+        flag = self.hanging_flag(three)
+        three.start()
+        eventually(lambda: "this node votes" in three.log(), "node 3 votes")
+        flag.touch()
+        two.env = {"LOCKER_TEST_WALL_OFFSET_MS": str(AHEAD_MS)}
+        with two.start().client() as ahead:
+            eventually(lambda: ahead.cmd("LOCK", "ahead", "v", 1) and flag.read_text(), "the write hangs")
+        two.kill()
+        one.resume()
+        eventually(lambda: "takes no part in the next change" in three.log(), "node 3 is told")
+        three.send_signal(signal.SIGTERM)
+        eventually(lambda: "the stop waits for a write" in three.log(), "the stop waits")
+        flag.unlink()
+        self.assertEqual(three.wait_exit(), 0)
+        cluster.wait_active(nodes=[one, three.start()])
+        self.assertWord(cluster.set_nodes((1, 3), by=one), "NOQUORUM")
 
 
 if __name__ == "__main__":
