@@ -66,7 +66,11 @@ static void fatal(void *arg, const char *reason)
 	if (n->done)
 		return;
 	log_error("stopping: %s", reason);
+	/* First, for the disk may hang. */
+	atomic_store_explicit(&n->ready, false, memory_order_release);
+	threads_ask_to_stop(n);
 	durable_settle(n, clocks(n).mclk);
+	n->retry_at = 0;
 	/* The file stays, and must not say that it knows all that was promised. */
 	struct members_register reg = n->state.reg;
 	members_abstain(&reg);
@@ -203,6 +207,8 @@ static void begin_to_drain(struct node *n)
 
 static void check_end(struct node *n, const struct clocks *now)
 {
+	if (n->done)
+		return;
 	for (unsigned i = 0; i < n->cfg.threads; i++) {
 		struct shard_thread *t = &n->threads[i];
 		if (!atomic_load_explicit(&t->ended, memory_order_acquire))

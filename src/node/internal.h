@@ -293,6 +293,7 @@ bool thread_is_ours(void);
 int threads_start(struct node *n, char *why, size_t why_bytes);
 /* Let them run. */
 void threads_open(struct node *n);
+void threads_ask_to_stop(struct node *n);
 /* Ask all of them to end and wait until @until_mclk at most. 0, and the ports are closed;
  * -ETIMEDOUT: some are still there, and the node's memory with them. */
 int threads_stop(struct node *n, uint64_t until_mclk);

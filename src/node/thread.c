@@ -445,13 +445,18 @@ static bool await_end(struct shard_thread *t, uint64_t until_mclk)
 	return true;
 }
 
-int threads_stop(struct node *n, uint64_t until_mclk)
+void threads_ask_to_stop(struct node *n)
 {
 	for (unsigned i = 0; i < n->cfg.threads; i++) {
 		atomic_store_explicit(&n->threads[i].stop, true, memory_order_release);
 		if (n->threads[i].created)
 			node_wake(n, i);
 	}
+}
+
+int threads_stop(struct node *n, uint64_t until_mclk)
+{
+	threads_ask_to_stop(n);
 	if (n->gate == GATE_SHUT)
 		set_gate(n, GATE_ABORT);
 	for (unsigned i = 0; i < n->cfg.threads; i++) {

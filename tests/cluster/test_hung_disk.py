@@ -5,7 +5,7 @@ import signal
 import time
 from pathlib import Path
 
-from harness import Cluster, Node, RespError, eventually, main
+from harness import Closed, Cluster, Node, RespError, eventually, main
 from single_faults import PROGRAMS
 from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
@@ -120,6 +120,32 @@ class OldCopy(Disks):
         self.assertEqual(three.wait_exit(), 0)
         cluster.wait_active(nodes=[one, three.start()])
         self.assertWord(cluster.set_nodes((1, 3), by=one), "NOQUORUM")
+
+    def test_a_master_that_must_stop_does_not_vote_while_its_disk_hangs(self) -> None:
+        """Danger: it knows that it has forgotten locks, and grants their keys until the disk answers."""
+        cluster = Cluster(1, max_lease=120000)
+        self.addCleanup(cluster.abandon)
+        master, replica = cluster[1], cluster.add_node()
+        self.assertEqual(cluster.set_nodes_at_last((1,), (replica.id,)), b"OK")
+        master.terminate()
+        copy = read(state_path(master))
+        cluster.wait_active(nodes=[master.start()])
+        cluster.wait_known(replica, master)
+        replica.pause()
+        master.kill()
+        write(state_path(master), copy)
+        flag = self.hanging_flag(master)
+        with master.start().client() as client:
+            eventually(lambda: isinstance(client.cmd("LOCK", "k", "v", 1000), list), "it votes by the old copy")
+            flag.touch()
+            replica.resume()
+            eventually(lambda: "has voted by it" in master.log() and flag.read_text(), "the last write hangs")
+            with self.assertRaises((Closed, ConnectionError)):
+                eventually(lambda: client.cmd("PING") is None, "the shard has closed the connection")
+        flag.unlink()
+        self.assertEqual(master.wait_exit(), 1)
+        self.assertNotIn("unasked", master.log())
+        cluster.close()
 
 
 if __name__ == "__main__":
