@@ -143,6 +143,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	f->silent_nodes = 0;
 	bool is_earlier = news->token > 0 && news->token < f->token && f->state == LOCKER_OK;
 	f->ahead = (f->ahead || is_first) && (is_earlier || is_other_value(f, news));
+	f->withheld = f->ahead;
 	f->node_hash = news->state == NEWS_HELD ? hash_bytes(news->value) : 0;
 	if (is_earlier || f->ahead || (news->state == NEWS_HELD && has_ended(f, news->token))) {
 		/* Only one node's copy had run out: or this one has missed the release. */
@@ -193,6 +194,10 @@ static void majority_replied(
 
 		is_held(f, reply->token, value);
 		f->ahead = !node_agrees;
+		if (f->ahead && f->withheld) {
+			look_in(f, 0); /* that value may be newer than this answer */
+			return;
+		}
 	}
 	int64_t end_ms = reply->outcome == LOCKER_OK ? reply->remaining_ms + PAUSE_MS : PAUSE_MS;
 	int64_t most_ms = f->thorough ? THOROUGH_MS : SILENCE_MS;
@@ -235,7 +240,7 @@ static void look(struct locker_client *c, struct timer *t)
 			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
 	} else if (!f->asked) {
 		f->asked_token = f->token;
-		f->overtaken = false;
+		f->overtaken = f->withheld = false;
 		f->asked =
 			request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);
 		if (!f->asked)

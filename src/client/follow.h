@@ -18,6 +18,7 @@ struct follower {
 	struct request *watch; /* follows the key at a node */
 	struct request *asked; /* a majority, where that node seems to be behind */
 	uint64_t asked_token;
+	bool withheld;  /* since then, the node has shown a value that was not reported */
 	bool overtaken; /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;

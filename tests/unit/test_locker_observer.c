@@ -311,6 +311,21 @@ static void test_observer_asks_again_after_a_refusal(void **state)
 	assert_seen(2, LOCKER_OK, "you");
 }
 
+/* Danger: the last of several writes is reported two seconds late. */
+static void test_observer_asks_again_if_a_value_crosses_the_answer(void **state)
+{
+	follow(0, GRANTED("1st", "9"));
+	fake_refuse(&world.nodes[0]);
+	struct fake_command *watch = follow(1, GRANTED("2nd", "9"));
+	struct fake_command *asked = world_expect(&world, 1, "HOLDER k QUORUM");
+	world_answer(&world, watch, UPDATED("3rd"));
+	world_settle(&world);
+	world_answer(&world, asked, HOLDER("2nd", "9"));
+	world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), HOLDER("3rd", "9"));
+	world_settle(&world);
+	assert_seen(3, LOCKER_OK, "3rd");
+}
+
 static void test_observer_takes_no_older_value_from_the_next_node(void **state)
 {
 	follow(0, GRANTED("new", "9"));
@@ -370,6 +385,7 @@ int main(void)
 		WORLD(test_observer_goes_back_to_no_value_that_was_written_over),
 		WORLD(test_observer_misuse),
 		WORLD(test_observer_does_not_stay_at_a_next_node_without_a_copy),
+		WORLD(test_observer_asks_again_if_a_value_crosses_the_answer),
 		WORLD(test_observer_takes_no_older_value_from_the_next_node),
 		WORLD(test_observer_takes_no_older_value_than_a_majority_has_told),
 		WORLD(test_observer_trusts_its_node_again_when_a_majority_agrees),
