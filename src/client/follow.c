@@ -14,8 +14,9 @@ enum {
 	/* A refusal may pass, as in a change of password, or last, as at an old node. */
 	REFUSED_MIN_MS = 1000,
 	REFUSED_MAX_MS = 60000,
-	SUCCESSOR_MS = 1000, /* a quorum read would disturb the race after an expiry */
-	THOROUGH_MS = 2000,  /* between two questions to a majority */
+	SUCCESSOR_MS = 1000,  /* a quorum read would disturb the race after an expiry */
+	THOROUGH_MS = 2000,   /* between two questions to a majority */
+	DOUBT_MAX_MS = 20000, /* between two checks of an expiry that fail */
 };
 
 static void look_in(struct follower *f, int64_t ms)
@@ -141,6 +142,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	}
 	f->in_trouble = false;
 	f->silent_nodes = 0;
+	f->doubt_ms = SILENCE_MS;
 	bool is_earlier = news->token > 0 && news->token < f->token && f->state == LOCKER_OK;
 	f->ahead = (f->ahead || is_first) && (is_earlier || is_other_value(f, news));
 	f->withheld = f->ahead;
@@ -161,6 +163,13 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	} else if (news->token == 0) {
 		is_free(f);
 	}
+}
+
+/* Without a majority, all elections get here together. */
+static void check_expiry_later(struct follower *f)
+{
+	look_in(f, f->doubt_ms);
+	f->doubt_ms = f->doubt_ms < DOUBT_MAX_MS / 2 ? 2 * f->doubt_ms : DOUBT_MAX_MS;
 }
 
 static void majority_replied(
@@ -204,7 +213,7 @@ static void majority_replied(
 	if (f->node != BEHIND)
 		look_later(f);
 	else if (f->state == LOCKER_NONE && !f->thorough)
-		look_in(f, SILENCE_MS); /* without a majority, all elections get here together */
+		check_expiry_later(f);
 	else /* It hears of the end only once it has heard of the holder. */
 		look_in(f, end_ms < most_ms ? end_ms : most_ms);
 }

@@ -27,6 +27,7 @@ struct follower {
 	size_t silent_nodes; /* that have said, one after another, that they have no copy */
 	unsigned told_attempt; /* of watch, when the last news came; 0: none */
 	int64_t refused_ms;    /* the pause after the next refusal */
+	int64_t doubt_ms;      /* likewise, after the next failure to check an expiry */
 	struct timer look;
 	enum locker_outcome state; /* LOCKER_OK: held, LOCKER_NONE; else why it is not known */
 	uint64_t token;            /* of the latest holder that was reported */

@@ -484,6 +484,23 @@ static void test_election_asks_a_majority_when_no_leader_follows_an_expiry(void 
 	assert_leader("you", 9, 3);
 }
 
+/* Danger: all elections keep the last node busy for as long as it has no majority. */
+static void test_election_checks_an_expiry_ever_more_rarely(void **state)
+{
+	refollow();
+	world_answer(&world, follow(0, GRANTED("you", "9")), ENDED("9"));
+	world_settle(&world);
+	world_pass(&world, 1000);
+	for (int64_t ms = 5000; ms <= 20000; ms *= 2) {
+		world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), "-BUSY x\r\n");
+		world_settle(&world);
+		world_pass(&world, ms - 1);
+		world_expect_nothing(&world);
+		world_pass(&world, 1);
+	}
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), "_\r\n");
+}
+
 static void test_election_asks_nobody_when_a_leader_follows_an_expiry(void **state)
 {
 	refollow();
@@ -540,6 +557,7 @@ int main(void)
 		TEST(test_election_misuse),
 		TEST(test_election_stands_again_as_soon_as_its_term_is_given_back),
 		TEST(test_election_asks_a_majority_when_no_leader_follows_an_expiry),
+		TEST(test_election_checks_an_expiry_ever_more_rarely),
 		TEST(test_election_asks_nobody_when_a_leader_follows_an_expiry),
 		TEST(test_election_leaves_a_node_of_which_one_thread_hangs),
 	};
