@@ -128,6 +128,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 {
 	struct follower *f = r->context;
 	bool is_first = f->told_attempt != r->attempts;
+	bool doubts = f->node == BEHIND && f->state == LOCKER_NONE && !f->thorough;
 
 	f->told_attempt = r->attempts;
 	/* It says so again to each newcomer of this connection. */
@@ -160,6 +161,9 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 		/* Free where it looks for the first time: or it has missed the vote. */
 		f->node = BEHIND;
 		look_in(f, 0);
+	} else if (news->token == 0 && doubts) {
+		f->node = BEHIND;
+		look_in(f, SUCCESSOR_MS);
 	} else if (news->token == 0) {
 		is_free(f);
 	}
@@ -193,6 +197,8 @@ static void majority_replied(
 	else
 		report_trouble(f, reply);
 	if (reply->outcome == LOCKER_NONE) {
+		if (!f->thorough)
+			f->node = IN_TOUCH;
 		is_free(f);
 		look_later(f);
 		return;

@@ -259,6 +259,18 @@ static void refollow(void)
 	make_election(true);
 }
 
+/* Danger: a newcomer or a new connection ends the check, and nobody seems to lead. */
+static void test_election_checks_an_expiry_though_the_node_repeats_it(void **state)
+{
+	refollow();
+	world_answer(&world, follow(0, GRANTED("you", "9")), ENDED("9") IS_FREE);
+	world_settle(&world);
+	world_pass(&world, 1000);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), HOLDER("you", "9", "500"));
+	world_settle(&world);
+	assert_int_equal(locker_election_leader(election, NULL), LOCKER_OK);
+}
+
 static void test_election_follows(void **state)
 {
 	struct locker_reply leader;
@@ -543,6 +555,7 @@ int main(void)
 		TEST(test_election_deposed_stands_again_when_told),
 		TEST(test_election_at_risk_then_deposed),
 		TEST(test_election_withdrawn_leaves_the_line),
+		TEST(test_election_checks_an_expiry_though_the_node_repeats_it),
 		TEST(test_election_follows),
 		TEST(test_election_names_of_others_stay_whole),
 		TEST(test_election_followed_at_another_node),
