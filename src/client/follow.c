@@ -124,6 +124,33 @@ static bool is_other_value(const struct follower *f, const struct news *news)
 	       !is_shown(f, news->value);
 }
 
+static void note_node_value(struct follower *f, const struct news *news, bool is_first)
+{
+	if (is_first || news->state != NEWS_HELD)
+		f->node_values = 0;
+	if (news->state == NEWS_HELD)
+		f->node_hashes[f->node_values++ % NODE_HASHES] = (uint32_t)hash_bytes(news->value);
+}
+
+static void keep_last_node_value(struct follower *f)
+{
+	if (f->node_values == 0)
+		return;
+	f->node_hashes[0] = f->node_hashes[(f->node_values - 1) % NODE_HASHES];
+	f->node_values = 1;
+}
+
+/* Is @value among the last @count that the node has shown? */
+static bool node_has_shown(const struct follower *f, struct bytes value, size_t count)
+{
+	uint32_t hash = (uint32_t)hash_bytes(value);
+
+	for (size_t i = 1; i <= count && i <= f->node_values; i++)
+		if (f->node_hashes[(f->node_values - i) % NODE_HASHES] == hash)
+			return true;
+	return false;
+}
+
 static void key_reported(struct locker_client *c, struct request *r, const struct news *news)
 {
 	struct follower *f = r->context;
@@ -147,7 +174,7 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	bool is_earlier = news->token > 0 && news->token < f->token && f->state == LOCKER_OK;
 	f->ahead = (f->ahead || is_first) && (is_earlier || is_other_value(f, news));
 	f->withheld = f->ahead;
-	f->node_hash = news->state == NEWS_HELD ? hash_bytes(news->value) : 0;
+	note_node_value(f, news, is_first);
 	if (is_earlier || f->ahead || (news->state == NEWS_HELD && has_ended(f, news->token))) {
 		/* Only one node's copy had run out: or this one has missed the release. */
 		f->node = BEHIND;
@@ -205,11 +232,10 @@ static void majority_replied(
 	}
 	if (reply->outcome == LOCKER_OK) {
 		struct bytes value = bytes_of(reply->value, reply->value_bytes);
-		bool node_agrees = hash_bytes(value) == f->node_hash;
 
 		is_held(f, reply->token, value);
-		f->ahead = !node_agrees;
-		if (f->ahead && f->withheld) {
+		f->ahead = !node_has_shown(f, value, NODE_HASHES);
+		if (f->withheld && !node_has_shown(f, value, 1)) {
 			look_in(f, 0); /* that value may be newer than this answer */
 			return;
 		}
@@ -256,6 +282,7 @@ static void look(struct locker_client *c, struct timer *t)
 	} else if (!f->asked) {
 		f->asked_token = f->token;
 		f->overtaken = f->withheld = false;
+		keep_last_node_value(f);
 		f->asked =
 			request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);
 		if (!f->asked)

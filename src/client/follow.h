@@ -4,6 +4,8 @@
 
 #include "client/lock.h"
 
+enum { NODE_HASHES = 8 };
+
 struct follower {
 	struct locker_client *client;
 	struct locker_bytes key; /* the owner's */
@@ -22,9 +24,11 @@ struct follower {
 	bool overtaken; /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
-	bool ahead;          /* the value came from elsewhere, and the node has not shown it yet */
-	uint64_t node_hash;  /* of the value that the node has shown last */
-	size_t silent_nodes; /* that have said, one after another, that they have no copy */
+	bool ahead; /* the value came from elsewhere, and the node has not shown it yet */
+	/* A ring of the last values that the node has shown, back to the last question at most. */
+	uint32_t node_hashes[NODE_HASHES];
+	size_t node_values;
+	size_t silent_nodes;   /* that have said, one after another, that they have no copy */
 	unsigned told_attempt; /* of watch, when the last news came; 0: none */
 	int64_t refused_ms;    /* the pause after the next refusal */
 	int64_t doubt_ms;      /* likewise, after the next failure to check an expiry */

@@ -365,6 +365,25 @@ static void test_observer_trusts_its_node_again_when_a_majority_agrees(void **st
 	assert_seen(3, LOCKER_OK, "3rd");
 }
 
+/* Danger: while writes come faster than answers, each observer reads by quorum without a pause. */
+static void test_observer_trusts_a_node_that_has_passed_the_answer(void **state)
+{
+	follow(0, GRANTED("1st", "9"));
+	fake_refuse(&world.nodes[0]);
+	struct fake_command *watch = follow(1, GRANTED("2nd", "9"));
+	struct fake_command *asked = world_expect(&world, 1, "HOLDER k QUORUM");
+	world_answer(&world, watch, UPDATED("3rd") UPDATED("4th"));
+	world_settle(&world);
+	world_answer(&world, asked, HOLDER("3rd", "9"));
+	asked = world_expect(&world, 1, "HOLDER k QUORUM");
+	world_answer(&world, watch, UPDATED("5th"));
+	world_settle(&world);
+	assert_seen(3, LOCKER_OK, "5th");
+	world_answer(&world, asked, HOLDER("4th", "9"));
+	world_expect_nothing(&world);
+	assert_seen(3, LOCKER_OK, "5th");
+}
+
 int main(void)
 {
 #define WORLD(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -389,6 +408,7 @@ int main(void)
 		WORLD(test_observer_takes_no_older_value_from_the_next_node),
 		WORLD(test_observer_takes_no_older_value_than_a_majority_has_told),
 		WORLD(test_observer_trusts_its_node_again_when_a_majority_agrees),
+		WORLD(test_observer_trusts_a_node_that_has_passed_the_answer),
 	};
 	return cmocka_run_group_tests_name("locker_observer", tests, NULL, NULL);
 }
