@@ -2,9 +2,12 @@
 # they may run side by side, but those whose load would disturb the others run alone. The limits are
 # for what hangs: a test that a machine made begin anew has time for it.
 library_programs = []
-foreach t : ['lock_shell', 'many_locks', 'holders']
+foreach t : ['lock_shell', 'many_locks']
     library_programs += executable(t, t + '.c', dependencies: [liblocker_dep])
 endforeach
+library_programs += executable('holders',
+    files('holders/elections.c', 'holders/keys.c', 'holders/locks.c', 'holders/main.c', 'holders/watchers.c'),
+    dependencies: [liblocker_dep])
 library_programs += shared_module('hung_disk', 'hung_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])
 # Somebody else's client; without it its tests are skipped.
 hiredis = dependency('hiredis', required: false)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Many locks of liblocker, on real nodes that are some milliseconds apart, meet one fault. A majority is well all the
-time, so no holder may lose its lock, and no key may stay shut. A seed draws the cluster, the holders and the fault.
+"""Many locks and elections of liblocker, on real nodes that are some milliseconds apart, meet one fault. A majority is
+well all the time, so no holder may lose its lock, no key may stay shut, and no observer may go back or stay behind.
+A seed draws the cluster, the holders and the fault.
 
 The holders share connections: one slow answer holds up the others. Neither the simulator nor a test with one lock
 shows that. Environment, beside the harness': LIBRARY_PROGRAMS, the folder with the program `holders`."""
@@ -24,10 +25,12 @@ from networks import ProxiedCluster
 from patience import Watch
 
 PROGRAMS = os.environ.get("LIBRARY_PROGRAMS", os.path.join(os.path.dirname(LOCKERD), "../../tests/cluster"))
-HABITS = ("keeps", "extends", "updates", "releases", "frees")
+LOCK_HABITS = ("keeps", "extends", "updates", "releases", "frees")
+ELECTION_HABITS = ("publishes", "leads", "resigns", "withdraws")  # and of observers
+HABITS = LOCK_HABITS + ELECTION_HABITS
 SLOW_MS = 300
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
-FAILOVER_SECONDS = 3  # as in holders.c
+FAILOVER_SECONDS = 3  # as in holders/trial.h
 
 
 @dataclasses.dataclass
@@ -35,14 +38,14 @@ class Trial:
     fault: str
     seed: int = 1
     nodes: int = 3
-    victim: int = 1  # the holders begin at node 1, their rivals at node 2
+    victim: int = 1  # the holders begin at node 1, their rivals at nodes 2 and 3
     seconds: float = 3  # of the fault
     delay_ms: int = 10  # between nodes, each way
     threads: int = 1
     shard_ports: bool = False
     keys: int = 200
     ttl_ms: int = 3000
-    habits: tuple[str, ...] = HABITS
+    habits: tuple[str, ...] = LOCK_HABITS
 
 
 class OneDoorCluster(ProxiedCluster):
@@ -147,7 +150,7 @@ def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:
         scene = Scene(cluster, trial)
         addresses = [node.address for node in cluster.nodes]
         holders = subprocess.Popen(
-            [os.path.join(PROGRAMS, "holders"), ",".join(addresses), ",".join(addresses[1:] + addresses[:1]),
+            [os.path.join(PROGRAMS, "holders"), *(",".join(addresses[i:] + addresses[:i]) for i in range(3)),
              str(trial.keys), str(trial.ttl_ms), str(trial.seed), *trial.habits], stdin=subprocess.PIPE, stdout=out)
         try:
             eventually(lambda: "ready" in Path(out.name).read_text(), "each key was granted")

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""One trial of single_faults.py, and a control for its judges. `tools/torture --only holders` makes many trials."""
+"""Two trials of single_faults.py, and controls for its judges. `tools/torture --only holders` makes many trials."""
 import shutil
 import time
 
-from harness import TestCase, main
-from single_faults import Scene, Trial, run
+from harness import TestCase, eventually, main
+from single_faults import ELECTION_HABITS, FAULTS, Scene, Trial, run
 
 
 class ManyLocks(TestCase):
@@ -12,6 +12,14 @@ class ManyLocks(TestCase):
         """Danger: a contended key becomes slow, and the locks behind it on the connection are lost."""
         trial = Trial("hang", victim=3, seconds=3, delay_ms=5)
         grants, violations = run(trial, Scene.hang)
+        self.assertEqual([line for line in violations if not line.startswith("late")], [])
+        self.assertInTime(not violations, violations[:5])
+        self.assertGreater(grants, trial.keys)
+
+    def test_elections_and_observers_beside_a_broken_link(self) -> None:
+        """Danger: an observer goes back to a value that was written over, or misses the last leader for good."""
+        trial = Trial("link", seconds=2, delay_ms=5, keys=20, habits=ELECTION_HABITS)
+        grants, violations = run(trial, FAULTS[trial.fault])
         self.assertEqual([line for line in violations if not line.startswith("late")], [])
         self.assertInTime(not violations, violations[:5])
         self.assertGreater(grants, trial.keys)
@@ -35,6 +43,25 @@ class ManyLocks(TestCase):
 
         _, violations = run(Trial("break", keys=20, ttl_ms=1000, habits=("releases",)), break_locks)
         self.assertIn("has two holders", str(violations))
+
+    def test_the_judges_see_elections_and_watchers_fail(self) -> None:
+        def spoil(scene: Scene) -> None:
+            with scene.victim.client(resp3=True) as client:
+                eventually(lambda: client.cmd("SET", "publishes-0", -1, "IFEQ", client.cmd("GET", "publishes-0") or "",
+                                              "PX", 1000) == b"OK", "an older value")
+                for number in range(1, scene.trial.keys, 2):
+                    if holder := client.cmd("HOLDER", f"leads-{number}"):
+                        client.cmd("BREAK", f"leads-{number}", "TOKEN", holder[b"token"])
+            time.sleep(0.5)
+            for node in scene.cluster.nodes:
+                node.kill()
+            time.sleep(1.5)
+
+        _, violations = run(Trial("spoil", keys=12, ttl_ms=1000, habits=("publishes", "leads")), spoil)
+        for words in (r"leads-\d+ has two holders", r"leads-\d+ was lost", r"leads-\d+ stays shut",
+                      "went back for an observer", "went back for a follower",
+                      "out of date for an observer", "out of date for a follower"):
+            self.assertRegex(str(violations), words)
 
     def test_the_judges_see_a_token_go_back(self) -> None:
         def forget_all(scene: Scene) -> None:
