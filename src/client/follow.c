@@ -8,7 +8,7 @@
  * what has been reported already: tokens only grow, so what is of an earlier one is old. */
 
 enum {
-	PAUSE_MS = 250, /* after a failure */
+	PAUSE_MS = 250, /* after a failure; for a node to catch up */
 	SILENCE_MS =
 		5000, /* of a node that has no copy to report from: then another one is asked */
 	/* A refusal may pass, as in a change of password, or last, as at an old node. */
@@ -81,6 +81,7 @@ static void is_held(struct follower *f, uint64_t token, struct bytes value)
 	if (token < f->token || (token == f->token && is_shown(f, value)))
 		return;
 	f->token = token;
+	f->doubts = false;
 	set_state(f, LOCKER_OK, value);
 }
 
@@ -106,30 +107,11 @@ static void node_is_silent(struct follower *f, bool from_the_start)
 		report_trouble(f, &trouble);
 }
 
-/* If no holder follows an expiry, the node may only have missed the extensions. */
-static void has_been_freed(struct follower *f, const struct news *news)
-{
-	f->token = news->token;
-	is_free(f);
-	if (news->expired && !f->thorough) {
-		f->node = BEHIND;
-		look_in(f, SUCCESSOR_MS);
-	}
-}
+/* ---- the values that the node has shown ---- */
 
-/* The values of one token have no order that a client could see. */
-static bool is_other_value(const struct follower *f, const struct news *news)
+static uint32_t hash_of(uint64_t token, struct bytes value)
 {
-	return news->state == NEWS_HELD && f->state == LOCKER_OK && news->token == f->token &&
-	       !is_shown(f, news->value);
-}
-
-static void note_node_value(struct follower *f, const struct news *news, bool is_first)
-{
-	if (is_first || news->state != NEWS_HELD)
-		f->node_values = 0;
-	if (news->state == NEWS_HELD)
-		f->node_hashes[f->node_values++ % NODE_HASHES] = (uint32_t)hash_bytes(news->value);
+	return (uint32_t)(hash_bytes(value) ^ token);
 }
 
 static void keep_last_node_value(struct follower *f)
@@ -140,22 +122,75 @@ static void keep_last_node_value(struct follower *f)
 	f->node_values = 1;
 }
 
-/* Is @value among the last @count that the node has shown? */
-static bool node_has_shown(const struct follower *f, struct bytes value, size_t count)
+/* Is @hash among the last @count? */
+static bool node_has_shown(const struct follower *f, uint32_t hash, size_t count)
 {
-	uint32_t hash = (uint32_t)hash_bytes(value);
-
 	for (size_t i = 1; i <= count && i <= f->node_values; i++)
 		if (f->node_hashes[(f->node_values - i) % NODE_HASHES] == hash)
 			return true;
 	return false;
 }
 
+/* ---- what the node reports ---- */
+
+static void ask_majority_in(struct follower *f, int64_t ms)
+{
+	f->node = BEHIND;
+	look_in(f, ms);
+}
+
+/* Answers that follow each other at once would stay ahead of the node for as long as writes come.
+ */
+static void ask_majority_soon(struct follower *f)
+{
+	int64_t wait_ns = f->ahead ? f->catch_up_ns - f->client->now_ns : 0;
+
+	ask_majority_in(f, wait_ns > 0 ? wait_ns / NS_PER_MS : 0);
+}
+
+/* An earlier grant, or a key that was free when the node first looked: it may have missed a vote.
+ */
+static void node_shows_less(struct follower *f, const struct news *news)
+{
+	if (f->state == LOCKER_OK || (f->thorough && f->state != LOCKER_NONE))
+		ask_majority_soon(f);
+	else if (f->doubts)
+		ask_majority_in(f, SUCCESSOR_MS);
+	else if (news->token == 0)
+		is_free(f);
+}
+
+/* If no holder follows an expiry, the node may only have missed the extensions. */
+static void node_shows_end(struct follower *f, const struct news *news)
+{
+	f->token = news->token;
+	f->overtaken = true;
+	is_free(f);
+	f->doubts = news->expired && !f->thorough;
+	if (f->doubts)
+		ask_majority_in(f, SUCCESSOR_MS);
+}
+
+/* The values of one token have no order that a client could see. And a grant that was reported as
+ * over may have run out at one node only, or this node has missed its release. */
+static void node_shows_holder(struct follower *f, const struct news *news)
+{
+	bool may_be_older = f->ahead && f->state == LOCKER_OK && news->token == f->token &&
+			    !is_shown(f, news->value);
+
+	f->node_hashes[f->node_values++ % NODE_HASHES] = hash_of(news->token, news->value);
+	if (may_be_older || has_ended(f, news->token)) {
+		ask_majority_soon(f);
+		return;
+	}
+	f->ahead = false;
+	is_held(f, news->token, news->value);
+}
+
 static void key_reported(struct locker_client *c, struct request *r, const struct news *news)
 {
 	struct follower *f = r->context;
 	bool is_first = f->told_attempt != r->attempts;
-	bool doubts = f->node == BEHIND && f->state == LOCKER_NONE && !f->thorough;
 
 	f->told_attempt = r->attempts;
 	/* It says so again to each newcomer of this connection. */
@@ -163,6 +198,10 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 		return;
 	f->node = IN_TOUCH;
 	f->refused_ms = REFUSED_MIN_MS;
+	f->ahead |= is_first;
+	f->crossed = true;
+	if (is_first || news->state != NEWS_HELD)
+		f->node_values = 0;
 	look_later(f);
 	if (news->state == NEWS_LOST) {
 		node_is_silent(f, is_first);
@@ -171,84 +210,83 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	f->in_trouble = false;
 	f->silent_nodes = 0;
 	f->doubt_ms = SILENCE_MS;
-	bool is_earlier = news->token > 0 && news->token < f->token && f->state == LOCKER_OK;
-	f->ahead = (f->ahead || is_first) && (is_earlier || is_other_value(f, news));
-	f->withheld = f->ahead;
-	note_node_value(f, news, is_first);
-	if (is_earlier || f->ahead || (news->state == NEWS_HELD && has_ended(f, news->token))) {
-		/* Only one node's copy had run out: or this one has missed the release. */
-		f->node = BEHIND;
-		look_in(f, 0);
-	} else if (news->state == NEWS_HELD) {
-		is_held(f, news->token, news->value);
-	} else if (news->token >= f->token && news->token > 0) {
-		has_been_freed(f, news);
-	} else if (news->token == 0 &&
-		   (f->state == LOCKER_OK || (f->thorough && f->state != LOCKER_NONE))) {
-		/* Free where it looks for the first time: or it has missed the vote. */
-		f->node = BEHIND;
-		look_in(f, 0);
-	} else if (news->token == 0 && doubts) {
-		f->node = BEHIND;
-		look_in(f, SUCCESSOR_MS);
-	} else if (news->token == 0) {
-		is_free(f);
+	if (news->token == 0 || news->token < f->token)
+		node_shows_less(f, news);
+	else if (news->state == NEWS_FREE)
+		node_shows_end(f, news);
+	else
+		node_shows_holder(f, news);
+}
+
+/* ---- what a majority answers ---- */
+
+static void majority_failed(struct follower *f, const struct locker_reply *reply)
+{
+	report_trouble(f, reply);
+	if (f->node != BEHIND) {
+		look_later(f);
+	} else if (f->state == LOCKER_NONE && !f->thorough && f->node_values == 0) {
+		/* Without a majority, all elections get here together. */
+		look_in(f, f->doubt_ms);
+		f->doubt_ms = f->doubt_ms < DOUBT_MAX_MS / 2 ? 2 * f->doubt_ms : DOUBT_MAX_MS;
+	} else {
+		look_in(f, PAUSE_MS);
 	}
 }
 
-/* Without a majority, all elections get here together. */
-static void check_expiry_later(struct follower *f)
+static void majority_shows_nobody(struct follower *f)
 {
-	look_in(f, f->doubt_ms);
-	f->doubt_ms = f->doubt_ms < DOUBT_MAX_MS / 2 ? 2 * f->doubt_ms : DOUBT_MAX_MS;
+	f->in_trouble = f->doubts = false;
+	f->node = IN_TOUCH;
+	is_free(f);
+	look_later(f);
+}
+
+static void majority_shows_holder(struct follower *f, const struct locker_reply *reply)
+{
+	struct bytes value = bytes_of(reply->value, reply->value_bytes);
+	uint32_t hash = hash_of(reply->token, value);
+	int64_t end_ms = reply->remaining_ms + PAUSE_MS;
+	int64_t most_ms = f->thorough ? THOROUGH_MS : SILENCE_MS;
+
+	f->in_trouble = false;
+	is_held(f, reply->token, value);
+	if (f->ahead)
+		f->catch_up_ns = f->client->now_ns + PAUSE_MS * NS_PER_MS;
+	f->ahead = !node_has_shown(f, hash, NODE_HASHES);
+	if (node_has_shown(f, hash, 1)) {
+		f->node = IN_TOUCH;
+		look_later(f);
+	} else if (f->crossed) {
+		ask_majority_soon(f); /* the node's state may be newer than this answer */
+	} else {
+		/* The node reports the end only of a holder that it knows. */
+		ask_majority_in(f, end_ms < most_ms ? end_ms : most_ms);
+	}
 }
 
 static void majority_replied(
 	struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct follower *f = r->context;
-	bool known = reply->outcome == LOCKER_OK || reply->outcome == LOCKER_NONE;
 
 	f->asked = NULL;
-	if (!f->watch)
-		return; /* the timer is for the next watch, which tells the state */
-	/* The node that is followed was faster. */
-	if (f->overtaken || f->token != f->asked_token || f->node == SILENT ||
-		(f->node != BEHIND && !f->thorough)) {
-		if (f->look.slot == 0 && f->node != SILENT && (f->node == BEHIND || f->thorough))
+	/* Without a watch the timer is for the next one, which tells the state. */
+	if (!f->watch || f->node == SILENT || (f->node != BEHIND && !f->thorough))
+		return;
+	if (f->overtaken) {
+		if (f->look.slot == 0)
 			look_in(f, 0); /* it was due meanwhile */
-		return;
+	} else if (reply->outcome == LOCKER_OK) {
+		majority_shows_holder(f, reply);
+	} else if (reply->outcome == LOCKER_NONE) {
+		majority_shows_nobody(f);
+	} else {
+		majority_failed(f, reply);
 	}
-	if (known)
-		f->in_trouble = false;
-	else
-		report_trouble(f, reply);
-	if (reply->outcome == LOCKER_NONE) {
-		if (!f->thorough)
-			f->node = IN_TOUCH;
-		is_free(f);
-		look_later(f);
-		return;
-	}
-	if (reply->outcome == LOCKER_OK) {
-		struct bytes value = bytes_of(reply->value, reply->value_bytes);
-
-		is_held(f, reply->token, value);
-		f->ahead = !node_has_shown(f, value, NODE_HASHES);
-		if (f->withheld && !node_has_shown(f, value, 1)) {
-			look_in(f, 0); /* that value may be newer than this answer */
-			return;
-		}
-	}
-	int64_t end_ms = reply->outcome == LOCKER_OK ? reply->remaining_ms + PAUSE_MS : PAUSE_MS;
-	int64_t most_ms = f->thorough ? THOROUGH_MS : SILENCE_MS;
-	if (f->node != BEHIND)
-		look_later(f);
-	else if (f->state == LOCKER_NONE && !f->thorough)
-		check_expiry_later(f);
-	else /* It hears of the end only once it has heard of the holder. */
-		look_in(f, end_ms < most_ms ? end_ms : most_ms);
 }
+
+/* ---- the watch ---- */
 
 /* No node can be followed now. */
 static void watch_over(struct locker_client *c, struct request *r, const struct locker_reply *reply)
@@ -280,8 +318,7 @@ static void look(struct locker_client *c, struct timer *t)
 		if (f->watch->stands)
 			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
 	} else if (!f->asked) {
-		f->asked_token = f->token;
-		f->overtaken = f->withheld = false;
+		f->overtaken = f->crossed = false;
 		keep_last_node_value(f);
 		f->asked =
 			request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);

@@ -19,12 +19,13 @@ struct follower {
 
 	struct request *watch; /* follows the key at a node */
 	struct request *asked; /* a majority, where that node seems to be behind */
-	uint64_t asked_token;
-	bool withheld;  /* since then, the node has shown a value that was not reported */
-	bool overtaken; /* a change has been reported since */
+	bool crossed;          /* the node has shown a state since */
+	bool overtaken;        /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
-	bool ahead; /* the value came from elsewhere, and the node has not shown it yet */
+	bool doubts;         /* an expiry has been reported, and no majority has confirmed it */
+	bool ahead;          /* the value came from elsewhere, and the node has not shown it yet */
+	int64_t catch_up_ns; /* until then the node may show it, and nobody else is asked */
 	/* A ring of the last values that the node has shown, back to the last question at most. */
 	uint32_t node_hashes[NODE_HASHES];
 	size_t node_values;

@@ -196,6 +196,7 @@ unit_tests = [
     ['members_change', files('test_members_change.c'), [members_world, node_dep]],
     ['members_random', files('test_members_random.c'), [node_dep]],
     ['members_unfinished', files('test_members_unfinished.c'), [members_world, node_dep]],
+    ['follow_random', files('test_follow_random.c', '../../src/client/follow.c', '../../src/client/timer.c'), [base_dep]],
     ['locker', files('test_locker.c'), [fake_node, liblocker_inside_dep]],
     ['locker_ask', files('test_locker_ask.c'), [fake_node, liblocker_inside_dep]],
     ['locker_observer', files('test_locker_observer.c'), [fake_node, liblocker_inside_dep]],
@@ -256,7 +257,7 @@ endif
 # What fake_node.c plays is the same by TLS.
 by_tls = openssl.found() ? ['locker_ask', 'locker_borrow', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_long_wait', 'locker_observer', 'locker_update'] : []
 # A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
-computing = ['arena', 'engine_peek', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
+computing = ['arena', 'engine_peek', 'follow_random', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 # They compute for long, and read no clock: tools/test runs them while real nodes sleep.
 long = ['engine_handover', 'members_random', 'random_cluster', 'recovery_many_keys']
 arguments = {'random_cluster': ['75', '1']} # runs and first seed
