@@ -7,6 +7,7 @@ The holders share connections: one slow answer holds up the others. Neither the 
 shows that. Environment, beside the harness': LIBRARY_PROGRAMS, the folder with the program `holders`."""
 import argparse
 import collections
+import concurrent.futures
 import ctypes
 import dataclasses
 import json
@@ -23,11 +24,13 @@ from typing import Any
 from harness import LOCKERD, Node, RespError, eventually
 from networks import ProxiedCluster
 from patience import Watch
+from test_looking import walk
 
 PROGRAMS = os.environ.get("LIBRARY_PROGRAMS", os.path.join(os.path.dirname(LOCKERD), "../../tests/cluster"))
 LOCK_HABITS = ("keeps", "extends", "updates", "releases", "frees")
 ELECTION_HABITS = ("publishes", "leads", "resigns", "withdraws")  # and of observers
 HABITS = LOCK_HABITS + ELECTION_HABITS
+RACING_HABITS = ("leads", "resigns", "withdraws")  # three rivals
 SLOW_MS = 300
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 FAILOVER_SECONDS = 3  # as in holders/trial.h
@@ -72,6 +75,18 @@ class Scene:
 
     def mend_links(self) -> None:
         self.cluster.rule(list(self.cluster.routes), {"delay": [self.trial.delay_ms] * 2})
+
+    def find_bare_keys(self) -> set[str]:
+        """The keys whose lock has no majority without the victim, just after the fault has begun."""
+        if self.trial.fault not in ("hang", "thread", "kill", "cut", "mute", "deaf", "link"):
+            return set()
+        time.sleep(0.1)
+        copies: collections.Counter[tuple[bytes, int]] = collections.Counter()
+        for node in self.cluster.nodes:
+            if node is not self.victim:
+                with node.client() as client:
+                    copies.update({(lock[b"key"], lock[b"token"]) for lock in walk(client, "COUNT", 256)[0]})
+        return {key.decode() for (key, _), count in copies.items() if count <= self.trial.nodes // 2}
 
     def disturb(self, links: list[tuple[int, int]], **rule: Any) -> None:
         self.cluster.rule(links, rule)
@@ -141,8 +156,17 @@ def draw(seed: int, nodes: int) -> Trial:
                  habits=tuple(dice.sample(HABITS, dice.randint(2, len(HABITS)))))
 
 
+def is_excused(trial: Trial, violation: str, bare_keys: set[str]) -> bool:
+    """Three rivals meet two limits of protocol.md 4. A lock that was won in a race may need the victim's vote. And the
+    attempts of a node that hears nothing shut their keys."""
+    kind, key, what = violation.split(" ", 2)
+    if kind != "late:" or not key.startswith(RACING_HABITS):
+        return False
+    return key in bare_keys or (trial.fault == "deaf" and what.startswith("stays shut"))
+
+
 def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:
-    """The number of grants, and the violations."""
+    """The number of grants, and the violations. Each begins with "unsafe", "late" or "excused"."""
     network = OneDoorCluster if trial.fault == "masters" else ProxiedCluster
     with (network(trial.nodes, threads=trial.threads, shard_ports=trial.shard_ports) as cluster,
           tempfile.NamedTemporaryFile() as out):
@@ -155,7 +179,10 @@ def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:
         try:
             eventually(lambda: "ready" in Path(out.name).read_text(), "each key was granted")
             time.sleep(random.Random(trial.seed).random())
-            strike(scene)
+            with concurrent.futures.ThreadPoolExecutor(1) as beside:
+                search = beside.submit(scene.find_bare_keys)
+                strike(scene)
+            bare_keys = search.result()
             time.sleep(trial.ttl_ms / 1000 + FAILOVER_SECONDS)
             holders.communicate(timeout=60)
         finally:
@@ -163,7 +190,8 @@ def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:
             holders.wait()
         assert holders.returncode == 0, f"holders ended with {holders.returncode}"
         *lines, last = Path(out.name).read_text().splitlines()
-    return int(last.removeprefix("grants ")), [line for line in lines if line != "ready"]
+    return int(last.removeprefix("grants ")), ["excused " * is_excused(trial, line, bare_keys) + line
+                                               for line in lines if line != "ready"]
 
 
 def main() -> int:
@@ -176,7 +204,7 @@ def main() -> int:
     watch, end = Watch(), time.monotonic() + args.seconds
     faults: collections.Counter[str] = collections.Counter()
     wrong: list[str] = []
-    grants = 0
+    grants = excused = 0
     while not faults or time.monotonic() < end:
         trial, begun = draw(args.seed + faults.total(), args.nodes), time.monotonic()
         if args.json:
@@ -188,14 +216,16 @@ def main() -> int:
             violations = [line for line in violations if not line.startswith("late")]
         faults["beside a machine that stood still" if stood_still else trial.fault] += 1
         grants += granted
+        excused += sum(line.startswith("excused") for line in violations)
+        violations.sort(reverse=True)  # the worst first
         said = f"{trial}: {granted} grants, {len(violations)} violations" + "".join(f"; {v}" for v in violations[:3])
-        if violations:
+        if not all(line.startswith("excused") for line in violations):
             wrong.append(said)
         if not args.json:
             print(said + " (times were not judged: this machine stood still)" * stood_still, flush=True)
     if args.json:
         print(json.dumps({"report": {"seed": args.seed, "nodes": args.nodes, "grants": grants, "faults": faults,
-                                     "wrong": wrong}}))
+                                     "records": {"excused by protocol.md 4": excused}, "wrong": wrong}}))
     return 1 if wrong else 0
 
 

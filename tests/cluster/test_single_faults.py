@@ -4,7 +4,7 @@ import shutil
 import time
 
 from harness import TestCase, eventually, main
-from single_faults import ELECTION_HABITS, FAULTS, Scene, Trial, run
+from single_faults import ELECTION_HABITS, FAULTS, Scene, Trial, is_excused, run
 
 
 class ManyLocks(TestCase):
@@ -19,10 +19,20 @@ class ManyLocks(TestCase):
     def test_elections_and_observers_beside_a_broken_link(self) -> None:
         """Danger: an observer goes back to a value that was written over, or misses the last leader for good."""
         trial = Trial("link", seconds=2, delay_ms=5, keys=20, habits=ELECTION_HABITS)
-        grants, violations = run(trial, FAULTS[trial.fault])
+        grants, lines = run(trial, FAULTS[trial.fault])
+        violations = [line for line in lines if not line.startswith("excused")]
         self.assertEqual([line for line in violations if not line.startswith("late")], [])
         self.assertInTime(not violations, violations[:5])
         self.assertGreater(grants, trial.keys)
+
+    def test_only_the_known_limits_of_races_are_excused(self) -> None:
+        for fault, line, expected in (("hang", "late: leads-1 was lost", True),
+                                      ("hang", "unsafe: leads-1 has two holders", False),
+                                      ("hang", "late: keeps-2 was lost", False),
+                                      ("hang", "late: leads-3 stays shut", False),
+                                      ("deaf", "late: leads-3 stays shut", True),
+                                      ("deaf", "late: leads-3 was lost", False)):
+            self.assertEqual(is_excused(Trial(fault), line, {"leads-1", "keeps-2"}), expected, (fault, line))
 
     def test_the_judges_see_what_a_lost_majority_costs(self) -> None:
         def kill_two(scene: Scene) -> None:
