@@ -1,5 +1,5 @@
-/* The register of the configuration (members.h) carried out: its writes, its messages, and what the
- * shards and people are told when another configuration comes into force. */
+/* The register of the configuration (members.h) carried out: its messages, and what the shards and
+ * people are told when another configuration comes into force. */
 #include "node/internal.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 
-enum { WRITES_PER_TURN = 16, ABSTENTION_ATTEMPTS = 20 /* then the log warns of it */ };
+enum { ABSTENTION_ATTEMPTS = 20 /* then the log warns of it */ };
 
 _Static_assert(sizeof((struct mail_setnodes_done){0}.error) == MEMBERS_ERROR_MAX_BYTES, "fits");
 _Static_assert(sizeof((struct mail_setnodes_done){0}.steps) ==
@@ -421,18 +421,17 @@ bool configuration_mail(struct node *n, unsigned from, uint16_t type, const void
 	return true;
 }
 
+void configuration_written(struct node *n, const struct clocks *now)
+{
+	members_written(n->members, now->mclk);
+	adopt(n, &n->state.reg, now);
+}
+
 void configuration_serve(struct node *n, const struct clocks *now)
 {
-	struct members_register reg;
 	report(n, now);
 	if (members_due_ns(n->members) <= now->mclk)
 		members_tick(n->members, now->mclk);
-	for (unsigned i = 0; i < WRITES_PER_TURN && members_wants_write(n->members, &reg); i++) {
-		if (!durable_register(n, &reg, now->mclk))
-			break;
-		members_written(n->members, now->mclk);
-		adopt(n, &reg, now);
-	}
 	log_abstention(n, now);
 	adopt_addresses(n);
 	send_messages(n);

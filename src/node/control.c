@@ -70,7 +70,6 @@ static void fatal(void *arg, const char *reason)
 	atomic_store_explicit(&n->ready, false, memory_order_release);
 	threads_ask_to_stop(n);
 	durable_settle(n, clocks(n).mclk);
-	n->retry_at = 0;
 	/* The file stays, and must not say that it knows all that was promised. */
 	struct members_register reg = n->state.reg;
 	members_abstain(&reg);
@@ -166,8 +165,7 @@ static void take_mail(struct node *n, const struct clocks *now)
 			uint64_t asked = 0;
 			CHECK(bytes == sizeof asked);
 			memcpy(&asked, body, sizeof asked);
-			if (asked > n->asked_n)
-				n->asked_n = asked;
+			durable_want_ceiling(n, asked);
 		} else if (type == MAIL_LINK_DOWN || type == MAIL_LINK_HEARD) {
 			take_link(n, body, bytes, type == MAIL_LINK_HEARD, now);
 		} else if (type == MAIL_PROGRESS) {
@@ -219,13 +217,14 @@ static void check_end(struct node *n, const struct clocks *now)
 		log_error("%s", why);
 		give_up(n, why);
 	}
-	if (n->draining && n->drained >= n->cfg.threads)
-		n->done = true;
-	if (n->draining && now->mclk >= n->drain_until && !n->done) {
+	if (!n->draining || n->done)
+		return;
+	bool answered = n->drained >= n->cfg.threads;
+	/* A stop in the middle of a write of the register saves no leases. */
+	n->done = (answered && !n->writes_register) || now->mclk >= n->drain_until;
+	if (n->done && !answered)
 		log_warn("not everything was answered within %llu ms",
 			(unsigned long long)drain_ms(n));
-		n->done = true;
-	}
 }
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
@@ -250,6 +249,16 @@ static int wait_ms(struct node *n)
 	 * wake-ups into a delay. */
 	uint64_t ms = min_u64(wait, SEC) / MS + 1;
 	return ms < 1000 ? (int)ms : 1000;
+}
+
+/* Act by what the disk has now, then give it what has to follow. */
+static void serve_state(struct node *n, const struct clocks *now)
+{
+	if (durable_end_write(n, now->mclk))
+		configuration_written(n, now);
+	voting_serve(n, now);
+	configuration_serve(n, now);
+	durable_begin_write(n, now->mclk);
 }
 
 static void turn(struct node *n)
@@ -281,11 +290,8 @@ static void turn(struct node *n)
 	if (!n->draining)
 		peering_work(n->peering, &set[POLL_PEERING]);
 	stop_if_left_alone(n);
-	if (!n->done) {
-		durable_serve(n, now.mclk);
-		voting_serve(n, &now);
-		configuration_serve(n, &now);
-	}
+	if (!n->done)
+		serve_state(n, &now);
 	users_serve(n, &now);
 	peer_tls_serve(n, &now);
 	if (!n->done)
@@ -301,8 +307,7 @@ static void turn(struct node *n)
 int node_run(struct node *n)
 {
 	struct clocks now = clocks(n);
-	voting_serve(n, &now);
-	configuration_serve(n, &now);
+	serve_state(n, &now);
 	mailbox_publish(n->mail, node_wake, n);
 	while (!n->done)
 		turn(n);

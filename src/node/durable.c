@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "engine/engine.h"
 
@@ -69,65 +70,33 @@ static bool note_result(struct node *n, const struct state *s, int result, uint6
 	return true;
 }
 
-/* False: not now, retry_at says when again. */
-static bool write_state(struct node *n, const struct state *s, uint64_t now_mclk)
-{
-	return !n->writer.busy && now_mclk >= n->retry_at &&
-	       note_result(n, s, state_file_write_both(&n->file, s), now_mclk);
-}
-
-static void tell_ceiling(struct node *n)
-{
-	control_tell_all(n, MAIL_CEILING, &n->durable_n, sizeof n->durable_n);
-}
-
-bool durable_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
-{
-	if (n->has_file && ceiling_n > n->durable_n) {
-		struct state s = n->state;
-		s.ceiling_n = ceiling_n;
-		if (!write_state(n, &s, now_mclk))
-			return false;
-	}
-	tell_ceiling(n);
-	return true;
-}
-
-bool durable_register(struct node *n, const struct members_register *reg, uint64_t now_mclk)
-{
-	if (!n->has_file) {
-		n->state.reg = *reg;
-		return true;
-	}
-	struct state s = n->state;
-	s.reg = *reg;
-	return write_state(n, &s, now_mclk);
-}
-
 bool durable_pending(const struct node *n)
 {
 	struct members_register reg;
 	return members_wants_write(n->members, &reg);
 }
 
-static bool finish_writer(struct node *n, uint64_t now_mclk)
+/* ---- while the node runs: the writer's thread waits for the disk ---- */
+
+void durable_want_ceiling(struct node *n, uint64_t ceiling_n)
 {
-	return note_result(n, &n->writer.state, state_writer_finish(&n->writer), now_mclk);
+	if (ceiling_n > n->asked_n)
+		n->asked_n = ceiling_n;
 }
 
-/* A write that hangs costs the same locks as one that fails, so it counts as that each second. */
-static void watch_writer(struct node *n, uint64_t now_mclk)
+/* The ceiling of the next write; that of the file if it need not rise. */
+static uint64_t next_ceiling(struct node *n)
 {
-	if (!n->writer.ended) {
-		if (now_mclk >= n->retry_at)
-			note_failure(n, -EINPROGRESS, now_mclk);
-		return;
-	}
-	if (!finish_writer(n, now_mclk))
-		return;
-	tell_ceiling(n);
-	if (n->asked_n <= n->durable_n)
-		n->asked_n = 0;
+	/* Ahead of the wall clock also while nothing is locked: the first lock after an idle hour
+	 * is not to wait for a disk. */
+	if (n->self.status == NODE_ACTIVE && n->durable_n < node_wall_n() + CEILING_STEP_N / 2)
+		durable_want_ceiling(n, node_wall_n());
+	if (n->asked_n == 0)
+		return n->durable_n;
+	uint64_t want = ceiling_above(node_wall_n());
+	if (want < n->asked_n)
+		want = n->asked_n < BALLOT_MAX ? n->asked_n : BALLOT_MAX;
+	return want > n->durable_n ? want : n->durable_n;
 }
 
 /* A write of @ceiling_n hangs once it has taken half of the time that the old ceiling lasts. */
@@ -139,18 +108,60 @@ static uint64_t hang_ms(const struct node *n, uint64_t ceiling_n)
 	return ms < HANG_MIN_MS ? HANG_MIN_MS : ms < HANG_MAX_MS ? ms : HANG_MAX_MS;
 }
 
-static void raise_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk)
+static void tell_ceiling(struct node *n)
 {
-	if (!n->has_file || ceiling_n <= n->durable_n) {
+	control_tell_all(n, MAIL_CEILING, &n->durable_n, sizeof n->durable_n);
+}
+
+void durable_begin_write(struct node *n, uint64_t now_mclk)
+{
+	if (n->writer.busy)
+		return;
+	uint64_t ceiling_n = next_ceiling(n);
+	bool rises = ceiling_n > n->durable_n;
+	if (!rises && n->asked_n != 0) {
 		tell_ceiling(n);
 		n->asked_n = 0;
-	} else if (now_mclk >= n->retry_at && !durable_pending(n)) {
-		struct state s = n->state;
-		s.ceiling_n = ceiling_n;
-		n->retry_at = now_mclk + hang_ms(n, ceiling_n) * MS;
-		state_writer_begin(&n->writer, &s);
 	}
+	if (!n->has_file || now_mclk < n->retry_at || (!rises && !durable_pending(n)))
+		return;
+	struct state s = n->state;
+	s.ceiling_n = ceiling_n;
+	n->writes_register = members_wants_write(n->members, &s.reg);
+	n->retry_at = now_mclk + (n->writes_register ? HANG_MIN_MS : hang_ms(n, ceiling_n)) * MS;
+	state_writer_begin(&n->writer, &s);
 }
+
+static bool finish_writer(struct node *n, uint64_t now_mclk)
+{
+	n->writes_register = false;
+	return note_result(n, &n->writer.state, state_writer_finish(&n->writer), now_mclk);
+}
+
+bool durable_end_write(struct node *n, uint64_t now_mclk)
+{
+	if (!n->has_file)
+		return members_wants_write(n->members, &n->state.reg);
+	if (!n->writer.busy)
+		return false;
+	if (!n->writer.ended) {
+		/* A write that hangs costs the same locks as one that fails. */
+		if (now_mclk >= n->retry_at)
+			note_failure(n, -EINPROGRESS, now_mclk);
+		return false;
+	}
+	/* For the watchdog, although the next write may begin in this turn. */
+	(void)atomic_fetch_add_explicit(&n->turns, 1, memory_order_relaxed);
+	bool of_register = n->writes_register;
+	if (!finish_writer(n, now_mclk))
+		return false;
+	tell_ceiling(n);
+	if (n->asked_n <= n->durable_n)
+		n->asked_n = 0;
+	return of_register;
+}
+
+/* ---- at the end: the control thread waits for the disk ---- */
 
 void durable_settle(struct node *n, uint64_t now_mclk)
 {
@@ -161,39 +172,29 @@ void durable_settle(struct node *n, uint64_t now_mclk)
 	(void)finish_writer(n, now_mclk);
 }
 
+bool durable_register(struct node *n, const struct members_register *reg, uint64_t now_mclk)
+{
+	struct state s = n->state;
+
+	CHECK(!n->writer.busy);
+	s.reg = *reg;
+	int result = n->has_file ? state_file_write_both(&n->file, &s) : 0;
+	return note_result(n, &s, result, now_mclk);
+}
+
 void durable_flush(struct node *n, uint64_t now_mclk)
 {
 	struct members_register reg;
 
+	/* The register that waits may be older than the abstention of a fatal stop. */
 	if (n->failed_running)
-		return; /* the register that waits may be older than the abstention of a fatal stop
-			 */
-	n->retry_at = 0;
+		return;
 	/* The register that waits, and the changes behind it. */
 	for (unsigned i = 0; i < 2 && members_wants_write(n->members, &reg); i++) {
 		if (!durable_register(n, &reg, now_mclk))
 			return;
 		members_written(n->members, now_mclk);
 	}
-}
-
-void durable_serve(struct node *n, uint64_t now_mclk)
-{
-	if (n->writer.busy) {
-		watch_writer(n, now_mclk);
-		return;
-	}
-	/* Ahead of the wall clock also while nothing is locked: the first lock after an idle hour
-	 * is not to wait for a disk. */
-	bool voting = n->has_file && n->self.status == NODE_ACTIVE;
-	if (voting && n->asked_n == 0 && n->durable_n < node_wall_n() + CEILING_STEP_N / 2)
-		n->asked_n = node_wall_n();
-	if (n->asked_n == 0)
-		return;
-	uint64_t want = ceiling_above(node_wall_n());
-	if (want < n->asked_n)
-		want = n->asked_n;
-	raise_ceiling(n, want < BALLOT_MAX ? want : BALLOT_MAX, now_mclk);
 }
 
 /* The state file has the note that they last for @left_s. */

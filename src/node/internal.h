@@ -166,10 +166,11 @@ struct node {
 	struct shard_thread threads[THREADS_MAX];
 
 	/* durable.c */
-	uint64_t asked_n; /* highest ceiling a shard has asked for */
+	uint64_t asked_n; /* highest ceiling that a shard or the restart waits for */
 	uint64_t durable_n;
-	struct state_writer writer; /* of the ceiling */
-	uint64_t retry_at;          /* mclk; a write of the file failed, or the writer is busy */
+	struct state_writer writer;
+	bool writes_register; /* the write that runs has the register that waits */
+	uint64_t retry_at;    /* mclk; a write of the file failed, or the writer is busy */
 	uint64_t failure_said_at;
 	_Atomic uint64_t state_file_errors; /* writes that have failed; the shards read it */
 	struct lacking lacking;
@@ -337,18 +338,20 @@ void limits_log(struct node *n, uint64_t now_mclk);
 /* ---- durable.c: what has to be on disk first ---- */
 /* The wall clock as ballots count it. */
 uint64_t node_wall_n(void);
-/* Make @ceiling_n durable and tell the shards; false: not now, retry_at says when again. The
- * shards hear of nothing that is not on disk. */
-bool durable_ceiling(struct node *n, uint64_t ceiling_n, uint64_t now_mclk);
-/* Likewise the register of the configuration. */
-bool durable_register(struct node *n, const struct members_register *reg, uint64_t now_mclk);
 /* Another configuration, or a vote about it, waits for the disk: nobody is to begin to vote
  * meanwhile. */
 bool durable_pending(const struct node *n);
-/* Raise the ceiling where a shard has asked for it, or soon will. Does not wait for the disk. */
-void durable_serve(struct node *n, uint64_t now_mclk);
-/* The node stops: wait for a write that durable_serve() has begun. */
+/* The next write raises the ceiling to @ceiling_n at least. */
+void durable_want_ceiling(struct node *n, uint64_t ceiling_n);
+/* Begin to write the ceiling and the register, if one of them is due and no write runs. */
+void durable_begin_write(struct node *n, uint64_t now_mclk);
+/* If that write has ended, tell the shards the ceiling: they hear of nothing that is not on disk.
+ * True: the register that has waited is durable, and configuration_written() is due. */
+bool durable_end_write(struct node *n, uint64_t now_mclk);
+/* The node stops: wait for the write that runs. */
 void durable_settle(struct node *n, uint64_t now_mclk);
+/* Then write @reg, and wait for the disk. True: it is there. */
+bool durable_register(struct node *n, const struct members_register *reg, uint64_t now_mclk);
 /* Then write a register that has waited: nobody tells the next start again that it must abstain. */
 void durable_flush(struct node *n, uint64_t now_mclk);
 /* Nothing votes any more: note a stop in good order. @left_ms: voting_left_ms(). */
@@ -393,7 +396,9 @@ bool voting_has_copy(const struct node *n);
 /* 0 or -ENOMEM. The identity and the state are whole. */
 int configuration_init(struct node *n, const struct clocks *now);
 void configuration_log(const struct membership *m, const char *what);
-/* Write, adopt, send: whatever has become due. */
+/* The register that has waited is durable: act by it. */
+void configuration_written(struct node *n, const struct clocks *now);
+/* Send and tell whatever has become due. */
 void configuration_serve(struct node *n, const struct clocks *now);
 uint64_t configuration_wait_ns(const struct node *n, const struct clocks *now);
 /* Mail of shard @from; false: not of these. */

@@ -341,10 +341,10 @@ static void serve_restart(struct node *n, const struct clocks *now)
 	uint64_t arg_n = 0;
 	enum restart_action action = restart_next(&n->restart, &news, &arg_n);
 	if (action == RESTART_COVER) {
-		if (!durable_ceiling(n, arg_n, now->mclk))
-			return;
-		news.durable_n = n->durable_n;
-		action = restart_next(&n->restart, &news, &arg_n);
+		/* That ceiling rises with the wall clock, and the write that runs may be enough. */
+		if (!n->writer.busy)
+			durable_want_ceiling(n, arg_n);
+		return;
 	}
 	if (action == RESTART_VOTE)
 		begin_to_vote(n, arg_n, now);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A master's write of its ballot ceiling does not return. Environment, beside the harness': LIBRARY_PROGRAMS."""
+"""A master's write of its state file does not return. Environment, beside the harness': LIBRARY_PROGRAMS."""
 import os
 import signal
 import time
@@ -89,6 +89,63 @@ class HungDisk(Hanging):
         eventually(lambda: "the stop waits for a write" in self.victim.log(), "it says why it stays")
         self.flag.unlink()
         self.assertEqual(self.victim.wait_exit(), 0)
+
+
+class HungChange(Disks):
+    def setUp(self) -> None:
+        """Master 3 is away, so its removal at master 2 needs the promise of master 1."""
+        super().setUp()
+        self.cluster = self.enterContext(Cluster(3, start=False))
+        self.victim, self.proposer, self.away = self.cluster.nodes
+        self.flag = self.hanging_flag(self.victim)
+        self.cluster.start()
+        self.client = self.enterContext(self.victim.client())
+        self.granted(self.client.cmd("LOCK", "old", "v", 60000))
+        self.away.kill()
+        self.flag.touch()
+        self.operator = self.enterContext(self.proposer.client())
+        self.operator.send("SETNODES", "MASTERS", 1, 2)
+        eventually(self.flag.read_text, "the write of the promise hangs")
+
+    def test_no_promise_goes_before_its_write(self) -> None:
+        """Danger: the master forgets its promise in a loss of power, and an epoch is decided twice."""
+        self.assertWord(self.operator.read(), "NOQUORUM")
+        self.flag.unlink()
+        self.assertEqual(self.cluster.set_nodes_at_last((1, 2), by=self.proposer), b"OK")
+
+    def test_peers_link_and_the_operator_is_told(self) -> None:
+        """Danger: the thread that waits for the disk is also the one that lets peers in, and that watches the disk."""
+        self.proposer.kill()
+        self.cluster.wait_known(self.victim, by=self.away.start())
+        eventually(lambda: "the disk does not answer" in self.victim.log(), "the log says so")
+        self.flag.unlink()
+
+    def test_a_stop_during_a_slow_write_saves_the_leases(self) -> None:
+        """Danger: a stop of all nodes meets such a write, and their next start waits for --max-lease."""
+        self.proposer.kill()
+        self.victim.send_signal(signal.SIGTERM)
+        self.assertTrue(self.client.at_end())
+        time.sleep(0.1)
+        self.flag.unlink()
+        self.assertEqual(self.victim.wait_exit(), 0)
+        self.assertInTime("and is saved" in self.victim.log(), "the leases are saved")
+
+
+class HungStart(Disks):
+    def test_a_master_votes_only_when_its_ceiling_is_written(self) -> None:
+        """Danger: it votes before the write has ended; or it waits for the disk without a word."""
+        cluster = self.enterContext(Cluster(3))
+        victim, *others = cluster.nodes
+        for node in cluster.nodes:
+            node.terminate()
+        flag = self.hanging_flag(victim)
+        victim.start()
+        flag.touch()
+        cluster.wait_active(nodes=[node.start() for node in others])
+        eventually(lambda: "the disk does not answer" in victim.log(), "the log says so")
+        self.assertNotIn("this node votes", victim.log())
+        flag.unlink()
+        cluster.wait_active()
 
 
 class OldCopy(Disks):

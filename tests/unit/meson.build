@@ -189,6 +189,7 @@ unit_tests = [
     ['restart', files('test_restart.c'), [node_dep]],
     ['state_file', files('test_state_file.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
     ['state_check', files('test_state_check.c', '../../src/node/state_file.c'), [wire_dep, base_dep]],
+    ['state_writer', files('test_state_writer.c'), [node_dep]],
     ['lease_file', files('test_lease_file.c', '../../src/node/lease_file.c'), [wire_dep, base_dep]],
     ['members', files('test_members.c'), [members_world, node_dep]],
     ['members_abstention', files('test_members_abstention.c'), [members_world, node_dep]],
