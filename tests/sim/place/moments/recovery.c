@@ -316,6 +316,17 @@ const struct scenario recovery_moments[] = {
 		.acts = ACTS{{0, OPERATOR, WIPE, 1, 2}, {30, OPERATOR, DROP, 1, 20, .leaves = N(3)},
 			{30, OPERATOR_2, DROP, 2, 20, .leaves = N(3)}, {100, A, LOCK, 2, 400},
 			{100, B, WAITFOR, 2}, {0}}},
+	{"failed-removal",
+		"a removal fails halfway and a master loses its state file; then the master that "
+		"was "
+		"to leave is needed",
+		.ms = 1400, .nodes = 4, .membership = true, .faults_from_ms = 700, .faults_ms = 704,
+		.exact = true,
+		.acts = ACTS{{0, OPERATOR, SETNODES, 4, .leaves = N(3)},
+			{10, OPERATOR_2, DROP, 4, 50, .leaves = N(1) | N(3) | N(5) | N(6)},
+			{22, OPERATOR_2, ISOLATE, 4, 1000}, {100, OPERATOR_2, WIPE, 1, 2},
+			{690, OPERATOR_2, UNLINK, 2, 330, .leaves = N(2)}, {700, A, LOCK, 1, 400},
+			{700, B, WAITFOR, 1}, {0}}},
 	{"sole-slots",
 		"on a slow network a second master has eight slots to learn, and a client watches "
 		"there",

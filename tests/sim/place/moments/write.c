@@ -279,6 +279,18 @@ const struct scenario write_moments[] = {
 			{1200, B, STRAY, 2}, {1200, OPERATOR, DELAY, 3, 260, .leaves = N(2)},
 			{1462, OPERATOR, DELAY, 3, 260, .leaves = N(2)}, {1930, C, WAITRELEASE, 1},
 			{0}}},
+	{"yielding-write",
+		"on a slow network the holder's write meets a stranger's ballot, and a client "
+		"waits "
+		"for the release that follows",
+		.ms = 2400, .nodes = 4, .delay_ms = 40, .faults_from_ms = 1240, .faults_ms = 1260,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 1, 4000},
+			{100, A, EXTEND, 3, 4000, .every = 1, .until = 1000},
+			{0, D, LOCK, 1, 400, .key = 1},
+			{0, D, EXTEND, 1, 400, .key = 1, .every = 1, .until = 1000},
+			{1200, B, STRAY, 4}, {1242, A, UPDATE, 3}, {1242, A, RELEASE, 3},
+			{1330, C, WAITRELEASE, 3}, {0}}},
 	{"shortening-stranger", "the same, but the stranger wants to shorten the lease", .ms = 2400,
 		.delay_ms = 40, .faults_from_ms = 1200, .faults_ms = 1250,
 		.attempt_ms = SERVER_ATTEMPT_MS, .unslewed = true, .max_lease_ms = 2000,
