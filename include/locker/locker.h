@@ -420,8 +420,8 @@ LOCKER_API void locker_lock_free(struct locker_lock *lock);
 
 /* Take the lock, standing in line for at most @wait_ms. LOCKER_OK: it is held, and valid now;
  * LOCKER_LOST: it was granted, and over before the answer was read; or the extension has failed
- * that follows a wait which left little of the lease. LOCKER_USAGE: it is held, or another
- * operation is under way. @ret may be NULL. */
+ * that follows a grant with little of its lease left, after a wait or with `extend`. LOCKER_USAGE:
+ * it is held, or another operation is under way. @ret may be NULL. */
 LOCKER_API enum locker_outcome locker_acquire(
 	struct locker_lock *lock, int64_t wait_ms, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_acquire_async(

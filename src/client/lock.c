@@ -515,15 +515,18 @@ static void lock_released(
 
 /* Clocks may drift apart during a wait, and the node takes that off the grant: by default a whole
  * lease for a wait of 500. The grant also lacks the time that the LOCK lay unread at a node that
- * hung. The masters keep the whole lease, so an extension brings it back. */
-static bool is_worn_by_wait(
+ * hung. The masters keep the whole lease, so an extension brings it back. Without a wait the
+ * grant gets one only if that would be due at once anyway. */
+static bool is_worn(
 	const struct locker_lock *l, const struct request *r, const struct locker_reply *reply)
 {
 	int64_t ttl_ms = r->command.ttl_ms;
 	int64_t least_ms =
 		reply->valid_ms > LONG_WAIT_LEASES * ttl_ms ? ttl_ms / 3 * 2 : l->ttl_ms / 3;
+	bool is_due = r->command.verb == LOCKER_LOCK && l->extend && reply->left_ms > 0;
 
-	return reply->outcome == LOCKER_OK && r->command.wait_ms > 0 && reply->left_ms < least_ms;
+	return reply->outcome == LOCKER_OK && (r->command.wait_ms > 0 || is_due) &&
+	       reply->left_ms < least_ms;
 }
 
 /* @r: the LOCK, or the EXTEND of a grant that is worn. */
@@ -533,7 +536,7 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 	enum locker_outcome outcome = reply->outcome;
 
 	l->request = NULL;
-	if (is_worn_by_wait(l, r, reply)) {
+	if (is_worn(l, r, reply)) {
 		struct locker_command extend = command_of(l, LOCKER_EXTEND);
 		extend.token = reply->token;
 		extend.ttl_ms = r->command.ttl_ms;

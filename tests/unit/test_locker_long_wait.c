@@ -1,4 +1,5 @@
-/* A wait has used up the validity of its grant. Danger: the client calls the lock lost. */
+/* A wait or a slow node has used up the validity of a grant.
+ * Danger: the client calls the lock lost. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -94,6 +95,40 @@ static void test_lock_from_a_node_that_hung_does_not_end_at_once(void **state)
 	assert_int_equal(locker_lock_remaining_ms(lock), 849);
 }
 
+static void grant_without_a_wait(int hang_ms)
+{
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	struct fake_command *ask = world_expect_start(&world, 0, "LOCK k v");
+	world_pass(&world, hang_ms);
+	world_answer(&world, ask, GRANT("7", "899"));
+}
+
+/* Danger: the caller begins its work, and has lost the lock before its extension is answered. */
+static void test_lock_without_a_wait_does_not_end_at_once(void **state)
+{
+	grant_without_a_wait(890);
+	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k v");
+	world_pass(&world, 50);
+	assert_int_equal(heard.calls, 0);
+	world_answer(&world, extend, GRANT("7", "899"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	assert_int_equal(locker_lock_remaining_ms(lock), 849);
+}
+
+/* Danger: the key stays shut for longer than its holder has asked. */
+static void test_lock_without_a_wait_is_extended_only_on_request(void **state)
+{
+	struct locker_lock_options options = {
+		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900};
+
+	locker_lock_free(lock);
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	grant_without_a_wait(890);
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	assert_int_equal(locker_lock_remaining_ms(lock), 9);
+	world_expect_nothing(&world);
+}
+
 static void test_lock_with_half_of_its_lease_is_reported_at_once(void **state)
 {
 	grant_after_a_hang(450);
@@ -129,6 +164,8 @@ int main(void)
 		TEST(test_lock_that_has_ended_in_a_long_wait),
 		TEST(test_lock_freed_after_a_long_wait_is_given_back),
 		TEST(test_lock_from_a_node_that_hung_does_not_end_at_once),
+		TEST(test_lock_without_a_wait_does_not_end_at_once),
+		TEST(test_lock_without_a_wait_is_extended_only_on_request),
 		TEST(test_lock_with_half_of_its_lease_is_reported_at_once),
 		TEST(test_lock_that_nobody_was_told_of_has_no_least_time),
 		TEST(test_lock_is_not_worn_for_its_long_least_time),
