@@ -296,6 +296,9 @@ enum locker_outcome locker_node_look(
 		return LOCKER_CLOSED;
 	uint64_t hash = hash_bytes(view(key));
 	struct shard_thread *t = thread_of(n, hash);
+	/* The copy ends with its thread, and the stop may still wait for the disk. */
+	if (atomic_load_explicit(&t->stop, memory_order_relaxed))
+		return LOCKER_CLOSED;
 	struct peeked p;
 	switch (engine_peek(t->engine, hash, view(key), &p, (uint8_t *)ret->value)) {
 	case PEEK_FREE:

@@ -216,6 +216,7 @@ unit_tests = [
     ['embed', files('test_embed.c'), [liblockernode_inside_dep, threads]],
     ['collector', files('test_collector.c', '../../src/http/collector.c'), [base_dep]],
     ['questions', files('test_questions.c'), [liblockernode_inside_dep, threads]],
+    ['embed_hung_disk', files('test_embed_hung_disk.c'), [liblockernode_inside_dep, threads]],
     ['embed_host', files('test_embed_host.c'), [liblockernode_inside_dep, threads]],
     ['embed_users', files('test_embed_users.c'), [liblockernode_inside_dep, threads]],
     ['embed_names', files('test_embed_names.c', 'fake_names.c'), [liblockernode_inside_dep, threads]],
