@@ -276,6 +276,8 @@ void control_tell_all(struct node *n, uint16_t type, const void *body, size_t by
 int ports_open(struct node *n, char *why, size_t why_bytes);
 /* Nobody serves them any more. */
 void ports_close(struct node *n);
+/* Refuse new clients of a thread that has ended: ports_close() may wait for the disk. */
+void ports_refuse(const struct shard_thread *t);
 void ports_close_tls(struct node *n);
 
 /* ---- newcomers.c: clients that come by TLS, from the door to the shards ---- */

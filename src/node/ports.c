@@ -260,6 +260,12 @@ int ports_open(struct node *n, char *why, size_t why_bytes)
 	return r;
 }
 
+void ports_refuse(const struct shard_thread *t)
+{
+	for (unsigned k = 0; k < LISTEN_MAX; k++)
+		sock_refuse(t->listen_fds[k]);
+}
+
 void ports_close(struct node *n)
 {
 	for (unsigned i = 0; i < n->cfg.threads; i++)

@@ -327,6 +327,7 @@ static void *thread_main(void *arg)
 	}
 	if (t->io != NULL)
 		io_free(t->io);
+	ports_refuse(t);
 	atomic_store_explicit(&t->ended, true, memory_order_release);
 	node_wake(t->node, t->node->cfg.threads);
 	return NULL;

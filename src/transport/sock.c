@@ -109,6 +109,12 @@ void sock_finish(int fd)
 	(void)shutdown(fd, SHUT_WR);
 }
 
+void sock_refuse(int fd)
+{
+	if (fd >= 0)
+		(void)shutdown(fd, SHUT_RDWR);
+}
+
 void sock_close_port(int *fd)
 {
 	if (*fd >= 0) {

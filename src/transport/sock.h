@@ -32,3 +32,5 @@ void sock_hand_over(int fd);
 void sock_finish(int fd);
 /* One that listens, or -1, which it is then. Also where a child of this process has a copy. */
 void sock_close_port(int *fd);
+/* The port refuses connections, and @fd stays open. -1 is fine. */
+void sock_refuse(int fd);

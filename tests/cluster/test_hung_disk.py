@@ -199,6 +199,9 @@ class OldCopy(Disks):
             eventually(lambda: "has voted by it" in master.log() and flag.read_text(), "the last write hangs")
             with self.assertRaises((Closed, ConnectionError)):
                 eventually(lambda: client.cmd("PING") is None, "the shard has closed the connection")
+        # Danger: the kernel accepts clients that nobody answers, and they do not try another node.
+        with self.assertRaises(ConnectionError):
+            eventually(lambda: master.client().close(), "the port refuses", timeout=10, pause=0.1)
         flag.unlink()
         self.assertEqual(master.wait_exit(), 1)
         self.assertNotIn("unasked", master.log())
