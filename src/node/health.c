@@ -49,7 +49,8 @@ void health_note(struct node *n, const struct clocks *now)
 		.unwritable = n->failure_said_at != 0,
 		.slots = told->status == NODE_REPLICA ? told->slots_in_sync : told->slots_voting,
 		.left_s = left_s(told, now)};
-	atomic_store_explicit(&n->ready, h.has_copy != 0 && !n->draining, memory_order_release);
+	bool stops = n->draining || n->done;
+	atomic_store_explicit(&n->ready, h.has_copy != 0 && !stops, memory_order_release);
 	atomic_store_explicit(&n->health, h, memory_order_release);
 	/* The watchdog and /health take a write that hangs for a thread that hangs. */
 	if (!n->writer.busy)

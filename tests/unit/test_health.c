@@ -103,12 +103,27 @@ static void test_health_one_thread_that_hangs(void **state)
 	(void)sem_destroy(&go_on);
 }
 
+/* Danger: the turn of a fatal stop ends by making locker_node_ready() true again. */
+static void test_health_of_a_node_that_has_given_up(void **state)
+{
+	static struct node n;
+	const struct clocks now = {0};
+
+	n.status_told.status = NODE_ACTIVE;
+	health_note(&n, &now);
+	assert_true(n.ready);
+	n.done = true;
+	health_note(&n, &now);
+	assert_false(n.ready);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_health_of_a_master_alone),
 		cmocka_unit_test(test_health_tells_what_is_waited_for),
 		cmocka_unit_test(test_health_one_thread_that_hangs),
+		cmocka_unit_test(test_health_of_a_node_that_has_given_up),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
