@@ -187,7 +187,7 @@ void durable_flush(struct node *n, uint64_t now_mclk)
 	struct members_register reg;
 
 	/* The register that waits may be older than the abstention of a fatal stop. */
-	if (n->failed_running)
+	if (n->failed_running && n->state.reg.promised.n == BALLOT_MAX)
 		return;
 	/* The register that waits, and the changes behind it. */
 	for (unsigned i = 0; i < 2 && members_wants_write(n->members, &reg); i++) {

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """A master's write of its state file does not return. Environment, beside the harness': LIBRARY_PROGRAMS."""
 import os
+import resource
 import signal
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from harness import Closed, Cluster, Node, RespError, eventually, main
@@ -149,8 +151,8 @@ class HungStart(Disks):
 
 
 class OldCopy(Disks):
-    def test_a_stop_writes_the_abstention_that_has_waited(self) -> None:
-        """Danger: a master with an old copy of its file votes on the members after a restart."""
+    def abstains_after(self, stop: Callable[[Node], object], status: int) -> None:
+        """Master 3 hears of its old copy during a write, and `stop` ends it with that exit status."""
         cluster = self.enterContext(Cluster(3, **QUICK))
         one, two, three = cluster.nodes
         three.kill()
@@ -171,12 +173,19 @@ class OldCopy(Disks):
         two.kill()
         one.resume()
         eventually(lambda: "takes no part in the next change" in three.log(), "node 3 is told")
-        three.send_signal(signal.SIGTERM)
+        stop(three)
         eventually(lambda: "the stop waits for a write" in three.log(), "the stop waits")
         flag.unlink()
-        self.assertEqual(three.wait_exit(), 0)
+        self.assertEqual(three.wait_exit(), status)
         cluster.wait_active(nodes=[one, three.start()])
         self.assertWord(cluster.set_nodes((1, 3), by=one), "NOQUORUM")
+
+    def test_a_stop_writes_the_abstention_that_has_waited(self) -> None:
+        """Danger: a master with an old copy of its file votes on the members after a restart."""
+        self.abstains_after(lambda node: node.send_signal(signal.SIGTERM), 0)
+
+    def test_an_error_that_ends_the_node_writes_it_too(self) -> None:
+        self.abstains_after(lambda node: resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (64, 64)), 1)
 
     def test_a_master_that_must_stop_does_not_vote_while_its_disk_hangs(self) -> None:
         """Danger: it knows that it has forgotten locks, and grants their keys until the disk answers."""
