@@ -162,7 +162,9 @@ def is_excused(trial: Trial, violation: str, bare_keys: set[str]) -> bool:
     kind, key, what = violation.split(" ", 2)
     if kind != "late:" or not key.startswith(RACING_HABITS):
         return False
-    return key in bare_keys or (trial.fault == "deaf" and what.startswith("stays shut"))
+    if what.startswith("stays shut"):
+        return key in bare_keys or trial.fault == "deaf"
+    return key in bare_keys and what.startswith("was lost")
 
 
 def run(trial: Trial, strike: Callable[[Scene], None]) -> tuple[int, list[str]]:

@@ -28,6 +28,7 @@ class ManyLocks(TestCase):
     def test_only_the_known_limits_of_races_are_excused(self) -> None:
         for fault, line, expected in (("hang", "late: leads-1 was lost", True),
                                       ("hang", "unsafe: leads-1 has two holders", False),
+                                      ("hang", "late: leads-1 is out of date for an observer", False),
                                       ("hang", "late: keeps-2 was lost", False),
                                       ("hang", "late: leads-3 stays shut", False),
                                       ("deaf", "late: leads-3 stays shut", True),
