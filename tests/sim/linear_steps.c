@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+enum { ORIGIN_CHAINS = 4093 };
+
 static struct step steps[4 * HISTORY_MAX];
 static uint32_t n_steps;
 static uint64_t *last_use;     /* by value */
@@ -266,16 +268,30 @@ static void add_ghosts(const struct world *w, unsigned k)
 	}
 }
 
-/* Is there something that made the instance, or wrote its value, which nothing else has? */
-static bool has_origin(const struct step *p)
+/* The steps that make an instance or write its value, in chains by token. Links are indexes + 1. */
+struct origins {
+	uint32_t first[ORIGIN_CHAINS];
+	uint32_t next[4 * HISTORY_MAX];
+};
+
+static void origins_add(struct origins *o, uint32_t i)
 {
-	for (uint32_t k = 0; k < n_steps; k++) {
-		const struct step *q = &steps[k];
-		bool made = (q->kind == STEP_LOCK || q->kind == STEP_GHOST) &&
-			    q->token == p->token && (p->any_value || q->value == p->value);
-		bool written =
-			q->kind == STEP_UPDATE && q->token == p->token && q->new_value == p->value;
-		if (made || written)
+	const struct step *p = &steps[i];
+	if (p->kind != STEP_LOCK && p->kind != STEP_GHOST && p->kind != STEP_UPDATE)
+		return;
+	o->next[i] = o->first[p->token % ORIGIN_CHAINS];
+	o->first[p->token % ORIGIN_CHAINS] = i + 1;
+}
+
+/* Is there something that made the instance, or wrote its value, which nothing else has? */
+static bool has_origin(const struct origins *o, const struct step *p)
+{
+	for (uint32_t link = o->first[p->token % ORIGIN_CHAINS]; link != 0;
+		link = o->next[link - 1]) {
+		const struct step *q = &steps[link - 1];
+		bool same = q->kind == STEP_UPDATE ? q->new_value == p->value
+						   : p->any_value || q->value == p->value;
+		if (q->token == p->token && same)
 			return true;
 	}
 	return false;
@@ -284,17 +300,23 @@ static bool has_origin(const struct step *p)
 /* Shard level: an attempt that came and went within one loop was not seen by the world. */
 static void add_unseen_ghosts(const struct history *h, unsigned k, uint32_t end)
 {
+	struct origins *origins = calloc(1, sizeof *origins);
+	CHECK(origins != NULL);
+	for (uint32_t i = 0; i < n_steps; i++)
+		origins_add(origins, i);
 	for (uint32_t i = 0; i < end; i++) {
 		const struct step *p = &steps[i];
-		if (p->optional || p->token == 0 || p->kind == STEP_LOCK || has_origin(p))
+		if (p->optional || p->token == 0 || p->kind == STEP_LOCK || has_origin(origins, p))
 			continue;
-		steps[n_steps++] = (struct step){.kind = STEP_GHOST,
+		steps[n_steps] = (struct step){.kind = STEP_GHOST,
 			.optional = true,
 			.value = p->value,
 			.token = p->token,
 			.begin = p->any_value ? 0 : first_asked(h, k, p->value),
 			.end = UINT64_MAX};
+		origins_add(origins, n_steps++);
 	}
+	free(origins);
 }
 
 static uint64_t last_found_held(const struct step *ghost)
