@@ -192,6 +192,13 @@ static uint64_t drain_ms(const struct node *n)
 	return clients_ms > linger_ms ? clients_ms : linger_ms;
 }
 
+/* A master that stops before it votes saves no leases, and its start has removed their file. So the
+ * drain begins after the write of its ceiling, unless that write fails or hangs. */
+static bool may_begin_to_drain(const struct node *n)
+{
+	return !n->draining && !(n->covers && n->writer.busy && n->failure_said_at == 0);
+}
+
 static void begin_to_drain(struct node *n)
 {
 	log_debug("draining");
@@ -265,7 +272,8 @@ static void turn(struct node *n)
 {
 	struct pollfd set[POLL_MAX];
 	/* A negative one is passed over: it stays readable. */
-	set[POLL_STOP] = (struct pollfd){.fd = n->draining ? -1 : n->stop_fd, .events = POLLIN};
+	int stop_fd = may_begin_to_drain(n) ? n->stop_fd : -1;
+	set[POLL_STOP] = (struct pollfd){.fd = stop_fd, .events = POLLIN};
 	set[POLL_WAKE] = (struct pollfd){.fd = n->wake_fds[n->cfg.threads], .events = POLLIN};
 	peering_poll_set(n->peering, &set[POLL_PEERING]);
 	int timeout = wait_ms(n);
@@ -297,7 +305,7 @@ static void turn(struct node *n)
 	if (!n->done)
 		newcomers_serve(n);
 	limits_log(n, now.mclk);
-	if (set[POLL_STOP].revents != 0)
+	if (set[POLL_STOP].revents != 0 && may_begin_to_drain(n))
 		begin_to_drain(n);
 	mailbox_publish(n->mail, node_wake, n);
 	health_note(n, &now);

@@ -185,6 +185,7 @@ struct node {
 	uint64_t report_at;         /* mclk; 0: at once */
 	uint64_t spread_at;         /* mclk; not before, tell the shards of progress */
 	struct mail_status status_told; /* status 0: nothing yet */
+	bool covers;                    /* only its ceiling keeps this master from voting */
 
 	/* configuration.c */
 	struct members *members;

@@ -340,7 +340,8 @@ static void serve_restart(struct node *n, const struct clocks *now)
 	};
 	uint64_t arg_n = 0;
 	enum restart_action action = restart_next(&n->restart, &news, &arg_n);
-	if (action == RESTART_COVER) {
+	n->covers = action == RESTART_COVER;
+	if (n->covers) {
 		/* That ceiling rises with the wall clock, and the write that runs may be enough. */
 		if (!n->writer.busy)
 			durable_want_ceiling(n, arg_n);

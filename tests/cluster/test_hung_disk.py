@@ -149,6 +149,25 @@ class HungStart(Disks):
         flag.unlink()
         cluster.wait_active()
 
+    def test_a_stop_during_that_write_saves_the_leases_again(self) -> None:
+        """Danger: the start has removed the file of the leases, and the stop writes none."""
+        cluster = self.enterContext(Cluster(2))
+        victim, other = cluster.nodes
+        with victim.client() as client:
+            self.granted(client.cmd("LOCK", "old", "v", 60000))
+        for node in cluster.nodes:
+            node.terminate()
+        flag = self.hanging_flag(victim)
+        victim.start()
+        flag.touch()
+        other.start()
+        eventually(flag.read_text, "the write of the ceiling hangs")
+        victim.send_signal(signal.SIGTERM)
+        time.sleep(0.5)
+        flag.unlink()
+        self.assertEqual(victim.wait_exit(), 0)
+        self.assertInTime("and is saved" in victim.log(), "the leases are saved")
+
 
 class OldCopy(Disks):
     def abstains_after(self, stop: Callable[[Node], object], status: int) -> None:
