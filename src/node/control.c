@@ -227,7 +227,7 @@ static void check_end(struct node *n, const struct clocks *now)
 	if (!n->draining || n->done)
 		return;
 	bool answered = n->drained >= n->cfg.threads;
-	/* A stop in the middle of a write of the register saves no leases. */
+	/* A stop saves no leases while a new epoch, or a further vote, waits for the disk. */
 	n->done = (answered && !n->writes_register) || now->mclk >= n->drain_until;
 	if (n->done && !answered)
 		log_warn("not everything was answered within %llu ms",

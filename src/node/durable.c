@@ -169,7 +169,11 @@ void durable_settle(struct node *n, uint64_t now_mclk)
 		return;
 	if (!n->writer.ended)
 		log_info("the stop waits for a write of %s", n->file.path);
-	(void)finish_writer(n, now_mclk);
+	/* The shards cannot act by another epoch any more, so that one stays pending. */
+	bool is_vote =
+		n->writes_register && n->writer.state.reg.committed.epoch == n->self.config.epoch;
+	if (finish_writer(n, now_mclk) && is_vote)
+		members_written(n->members, now_mclk);
 }
 
 bool durable_register(struct node *n, const struct members_register *reg, uint64_t now_mclk)

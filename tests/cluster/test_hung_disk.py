@@ -132,6 +132,15 @@ class HungChange(Disks):
         self.assertEqual(self.victim.wait_exit(), 0)
         self.assertInTime("and is saved" in self.victim.log(), "the leases are saved")
 
+    def test_a_promise_that_outlasts_the_drain_costs_no_leases(self) -> None:
+        """Danger: the stop has waited for the write, and takes the promise for one that is not on disk."""
+        self.proposer.kill()
+        self.victim.send_signal(signal.SIGTERM)
+        eventually(lambda: "the stop waits for a write" in self.victim.log(), "the drain is over")
+        self.flag.unlink()
+        self.assertEqual(self.victim.wait_exit(), 0)
+        self.assertIn("and is saved", self.victim.log())
+
 
 class HungStart(Disks):
     def test_a_master_votes_only_when_its_ceiling_is_written(self) -> None:
