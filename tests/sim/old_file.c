@@ -8,13 +8,20 @@ static bool same_register(const struct members_register *a, const struct members
 	       a->accepted_at.node == b->accepted_at.node;
 }
 
+/* At its next start, or at a later one. */
+static bool may_run_first_release(const struct world *w, unsigned id)
+{
+	return (w->older >> id & 1) || w->swarm.rollback_ppm != 0;
+}
+
 /* Could those who do not know what followed @epoch decide it again, with @id among them? A node of
- * which @epoch consists does not act by it, if it only hears of it (members.c). */
+ * which @epoch consists does not act by it, if it only hears of it (members.c). One of the
+ * first release does (protocol.md 4). */
 static bool may_decide_again(const struct world *w, unsigned id, uint64_t epoch, bool hears)
 {
 	const struct shape *c = &w->epoch[epoch % EPOCHS_MAX];
 	unsigned beyond = 0;
-	if (c->masters == 1u << id && hears)
+	if (c->masters == 1u << id && hears && !may_run_first_release(w, id))
 		return false;
 	for (unsigned o = 1; o <= w->nodes; o++) {
 		const struct node *n = &w->node[o];
@@ -54,6 +61,9 @@ void old_file_draw(struct world *w, unsigned id)
 		disk_lose(w, id);
 	} else if (dice < 40 && d->copy.valid && now != NULL && d->copy.seq < now->seq &&
 		   copy_is_harmless(w, id)) {
+		TRACE(w, "%u gets an old copy of its file: epoch %llu, accepted %llu", id,
+			(unsigned long long)d->copy.reg.committed.epoch,
+			(unsigned long long)d->copy.reg.accepted.epoch);
 		disk_put_back(n);
 	} else if (now != NULL && (dice < 60 || now->clean != 0)) {
 		d->copy = *now; /* somebody makes a copy */
