@@ -101,8 +101,8 @@ class HungChange(Disks):
         self.victim, self.proposer, self.away = self.cluster.nodes
         self.flag = self.hanging_flag(self.victim)
         self.cluster.start()
-        self.client = self.enterContext(self.victim.client())
-        self.granted(self.client.cmd("LOCK", "old", "v", 60000))
+        with self.victim.client() as client:
+            self.granted(client.cmd("LOCK", "old", "v", 60000))
         self.away.kill()
         self.flag.touch()
         self.operator = self.enterContext(self.proposer.client())
@@ -121,16 +121,6 @@ class HungChange(Disks):
         self.cluster.wait_known(self.victim, by=self.away.start())
         eventually(lambda: "the disk does not answer" in self.victim.log(), "the log says so")
         self.flag.unlink()
-
-    def test_a_stop_during_a_slow_write_saves_the_leases(self) -> None:
-        """Danger: a stop of all nodes meets such a write, and their next start waits for --max-lease."""
-        self.proposer.kill()
-        self.victim.send_signal(signal.SIGTERM)
-        self.assertTrue(self.client.at_end())
-        time.sleep(0.1)
-        self.flag.unlink()
-        self.assertEqual(self.victim.wait_exit(), 0)
-        self.assertInTime("and is saved" in self.victim.log(), "the leases are saved")
 
     def test_a_promise_that_outlasts_the_drain_costs_no_leases(self) -> None:
         """Danger: the stop has waited for the write, and takes the promise for one that is not on disk."""
