@@ -224,13 +224,14 @@ static void check_end(struct node *n, const struct clocks *now)
 		log_error("%s", why);
 		give_up(n, why);
 	}
-	if (n->draining && n->drained >= n->cfg.threads)
-		n->done = true;
-	if (n->draining && now->mclk >= n->drain_until && !n->done) {
+	if (!n->draining || n->done)
+		return;
+	bool answered = n->drained >= n->cfg.threads;
+	/* A stop saves no leases while a new epoch, or a further vote, waits for the disk. */
+	n->done = (answered && !n->writes_register) || now->mclk >= n->drain_until;
+	if (n->done && !answered)
 		log_warn("not everything was answered within %llu ms",
 			(unsigned long long)drain_ms(n));
-		n->done = true;
-	}
 }
 
 static uint64_t min_u64(uint64_t a, uint64_t b)

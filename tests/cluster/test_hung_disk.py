@@ -132,6 +132,33 @@ class HungChange(Disks):
         self.assertIn("and is saved", self.victim.log())
 
 
+class SlowEpoch(Disks):
+    def test_a_stop_acts_by_the_epoch_that_is_being_written(self) -> None:
+        """Danger: the master saves no leases, and after a stop of all nodes the next start waits for --max-lease."""
+        cluster = self.enterContext(Cluster(3, start=False))
+        victim = cluster[1]
+        flag = self.hanging_flag(victim)
+        cluster.start()
+        replica = cluster.add_node()
+        client = self.enterContext(victim.client())
+        self.granted(client.cmd("LOCK", "old", "v", 60000))
+        flag.touch()
+        with cluster[2].client() as operator:
+            operator.send("SETNODES", "MASTERS", 1, 2, 3, "REPLICAS", replica.id)
+            eventually(lambda: all("configuration 2 is in force" in node.log() for node in cluster.nodes[1:]),
+                       "the others have decided")
+        time.sleep(0.2)  # for their news
+        for node in cluster.nodes[1:]:
+            node.kill()
+        victim.send_signal(signal.SIGTERM)
+        self.assertTrue(client.at_end())
+        time.sleep(0.1)
+        flag.unlink()
+        self.assertEqual(victim.wait_exit(), 0)
+        self.assertInTime("configuration 2 is in force" in victim.log(), "it has acted by the epoch")
+        self.assertInTime("and is saved" in victim.log(), "the leases are saved")
+
+
 class HungStart(Disks):
     def test_a_master_votes_only_when_its_ceiling_is_written(self) -> None:
         """Danger: it votes before the write has ended; or it waits for the disk without a word."""

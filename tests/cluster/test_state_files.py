@@ -462,6 +462,9 @@ class OldCopies(Case):
             self.cluster.wait_active()
             self.assertIn("is an old copy", node.log())
             self.assertNotIn(self.VOTES_AT_ONCE, node.log())
+            # An empty change ends its abstention. A stop of all in the middle of that would have to wait.
+            eventually(lambda: "takes part in changes of the members again" in node.log(), "the empty change")
+            self.cluster.wait_active()
         self.cluster.close()
 
     def test_of_a_node_that_was_killed(self):
