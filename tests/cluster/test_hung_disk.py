@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from harness import Closed, Cluster, Node, RespError, eventually, main
+from certs import Certs
+from harness import LOCKERD, Client, Closed, Cluster, Node, RespError, eventually, free_address, main
 from single_faults import PROGRAMS
 from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
@@ -196,6 +197,15 @@ class HungStart(Disks):
 
 
 class OldCopy(Disks):
+    def tls_port(self, node: Node) -> list[str]:
+        """From its next start on, `node` listens for TLS at this address. None in a build without TLS."""
+        if b"libssl.so" not in Path(LOCKERD).read_bytes():
+            return []
+        address = free_address()
+        certs = Certs(self, "--node", address.split(":")[0])
+        node.options.update(tls_listen=address, tls_cert=certs("node.crt"), tls_key=certs("node.key"))
+        return [address]
+
     def abstains_after(self, stop: Callable[[Node], object], status: int) -> None:
         """Master 3 hears of its old copy during a write, and `stop` ends it with that exit status."""
         cluster = self.enterContext(Cluster(3, **QUICK))
@@ -237,6 +247,7 @@ class OldCopy(Disks):
         cluster = Cluster(1, max_lease=120000)
         self.addCleanup(cluster.abandon)
         master, replica = cluster[1], cluster.add_node()
+        ports = [master.address, *self.tls_port(master)]
         self.assertEqual(cluster.set_nodes_at_last((1,), (replica.id,)), b"OK")
         master.terminate()
         copy = read(state_path(master))
@@ -254,8 +265,9 @@ class OldCopy(Disks):
             with self.assertRaises((Closed, ConnectionError)):
                 eventually(lambda: client.cmd("PING") is None, "the shard has closed the connection")
         # Danger: the kernel accepts clients that nobody answers, and they do not try another node.
-        with self.assertRaises(ConnectionError):
-            eventually(lambda: master.client().close(), "the port refuses", timeout=10, pause=0.1)
+        for port in ports:
+            with self.assertRaises(ConnectionError):
+                eventually(lambda: Client(port).close(), f"{port} refuses", timeout=10, pause=0.1)
         flag.unlink()
         self.assertEqual(master.wait_exit(), 1)
         self.assertNotIn("unasked", master.log())
