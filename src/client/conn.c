@@ -112,11 +112,11 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 			   : conn->state == CONN_CONNECTING ? "connection"
 			   : conn->state == CONN_SHAKING    ? "answer to TLS"
 							    : "greeting";
-	int64_t ns = greeting_ns(conn);
+	long long ms = (t->at_ns - conn->awaited_ns) / NS_PER_MS;
 
-	conn->slow |= !conn->hurried && ns < c->connect_ns;
+	conn->slow |= !conn->hurried && greeting_ns(conn) < c->connect_ns;
 	conn->cut_short |= conn->hurried;
-	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, (long long)(ns / NS_PER_MS));
+	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, ms);
 }
 
 struct conn *conn_begin(struct locker_client *c, enum lane lane)
@@ -327,6 +327,7 @@ static void wait_for_greeting(struct conn *conn)
 	struct locker_client *c = conn->client;
 
 	conn->hurried = false;
+	conn->awaited_ns = c->now_ns;
 	timer_set(&c->timers, &conn->timer, c->now_ns + greeting_ns(conn));
 	for (struct list *l = conn->queued.next; l != &conn->queued; l = l->next)
 		hurry(conn, container_of(l, struct request, link));

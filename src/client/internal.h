@@ -339,6 +339,7 @@ struct conn {
 	size_t node;
 	size_t failures;
 	int64_t dialled_ns;
+	int64_t awaited_ns;     /* since when the timer runs for the greeting */
 	unsigned redials;       /* of the only address, because TCP got no answer */
 	int64_t ready_ns;       /* since when it is CONN_READY */
 	bool slow;              /* a node did not greet in the time it had: it gets more */

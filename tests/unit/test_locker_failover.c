@@ -527,6 +527,24 @@ static void slow_first_dial_does_not_cost_the_lease(void **state)
 	assert_int_equal(locker_lock_remaining_ms(lock), 899);
 }
 
+/* Danger: the operator reads that a node was silent for longer than the client has waited. */
+static void dial_that_is_cut_short_names_its_own_time(void **state)
+{
+	locker_lock_free(lock);
+	lock = NULL;
+	world_close(&world);
+	world_open(&world, (struct locker_client_options){.call_timeout_ms = 1200});
+	world.nodes[0].silent = true;
+	fake_refuse(&world.nodes[1]);
+	heard = (struct heard){0};
+	submit(LOCKER_READ, "k");
+	world_settle(&world);
+	pass(600);
+	pass(300);
+	assert_int_equal(world_await(&world, &heard), LOCKER_CONNECT);
+	assert_non_null(strstr(heard.reply.message, "no greeting within 300 ms"));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -566,6 +584,7 @@ int main(void)
 		TEST(dial_has_the_time_that_the_fastest_one_took),
 		TEST(extension_that_has_waited_for_a_dial_does_not_blame_the_node),
 		TEST(slow_first_dial_does_not_cost_the_lease),
+		TEST(dial_that_is_cut_short_names_its_own_time),
 	};
 	return cmocka_run_group_tests_name("locker_failover", tests, NULL, NULL);
 }
