@@ -54,7 +54,7 @@ struct shard_thread {
 	bool created;
 	int listen_fds[LISTEN_MAX]; /* ports.c opens and closes them; -1: none */
 	/* For guests, who may come as long as the node is there. */
-	struct inlet *inlet;
+	struct inlet *inlet; /* NULL in a lockerd without --http */
 	struct io_clock_view clock;
 	struct limit_hits hits;
 	const struct engine *engine;

@@ -306,7 +306,9 @@ static int open_mail(struct node *n, char *why, size_t why_bytes)
 	if (n->mesh == NULL)
 		return fail(-ENOMEM, why, why_bytes, "out of memory");
 	n->mail = mailbox_of(n->mesh, n->cfg.threads);
-	for (unsigned i = 0; i < n->cfg.threads; i++) {
+	/* Only the program around a node and the server of --http call from within the process. */
+	bool has_callers = n->cfg.embedded || n->cfg.http[0] != '\0';
+	for (unsigned i = 0; has_callers && i < n->cfg.threads; i++) {
 		n->threads[i].inlet = inlet_new(INLET_BYTES);
 		if (n->threads[i].inlet == NULL)
 			return fail(-ENOMEM, why, why_bytes, "out of memory");

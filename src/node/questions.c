@@ -52,6 +52,7 @@ int node_ask(struct locker_node *node, unsigned shard, const struct node_questio
 	if (q->prefix.len > 0)
 		memcpy(question.prefix, q->prefix.p, q->prefix.len);
 	struct shard_thread *t = &n->threads[shard % n->cfg.threads];
+	CHECK(t->inlet != NULL);
 	const struct bytes record = bytes_of(&question, sizeof question);
 	int r = inlet_put(t->inlet, &record, 1);
 	if (r != 0)
