@@ -103,6 +103,7 @@ static void step(struct fixture *f, unsigned id, const struct event *ev)
 	n->time.slow_ns = f->now_ns - n->booted_ns;
 	n->time.fast_ns = n->time.slow_ns + n->suspended_ns;
 	n->time.wall_us = f->wall_us + f->now_ns / 1000;
+	n->idle_until_ns = 0;
 	engine_step(n->engine, &n->time, ev, &fx);
 	carry_out(f, id, &fx);
 }
@@ -249,25 +250,29 @@ void fixture_tick(struct fixture *f, unsigned id)
 	step(f, id, &(struct event){.type = EV_TICK});
 }
 
-static void tick_all(struct fixture *f)
+static void tick_until_idle(struct fixture *f, unsigned id)
 {
-	for (unsigned id = 1; id <= f->n; id++) {
-		struct fixture_node *n = &f->node[id];
-		if (n->down || n->paused)
-			continue;
-		for (int i = 0; i < 1000; i++) {
-			fixture_tick(f, id);
-			if (engine_wait_ns(n->engine, &n->time) > 0)
-				break;
-		}
+	struct fixture_node *n = &f->node[id];
+	uint64_t wait_ns = 0;
+	for (int i = 0; i < 1000 && wait_ns == 0; i++) {
+		fixture_tick(f, id);
+		wait_ns = engine_wait_ns(n->engine, &n->time);
 	}
+	n->idle_until_ns = wait_ns < UINT64_MAX - f->now_ns ? f->now_ns + wait_ns : UINT64_MAX;
 }
 
+/* As on a server, an engine gets no tick before the time that it has named. But the test may have
+ * changed it before the first millisecond, and may look at it after the last. */
 void fixture_run_ms(struct fixture *f, uint64_t ms)
 {
 	for (uint64_t i = 0; i < ms; i++) {
 		f->now_ns += NS_PER_MS;
-		tick_all(f);
+		for (unsigned id = 1; id <= f->n; id++) {
+			const struct fixture_node *n = &f->node[id];
+			bool is_due = i == 0 || i == ms - 1 || f->now_ns >= n->idle_until_ns;
+			if (is_due && !n->down && !n->paused)
+				tick_until_idle(f, id);
+		}
 		fixture_settle(f);
 	}
 }

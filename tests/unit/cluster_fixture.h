@@ -35,10 +35,11 @@ struct fixture_node {
 	bool paused;    /* mail waits, time goes on */
 	unsigned moves; /* changes of the configuration so far: nodes that differ in it do not talk
 			 */
-	uint64_t booted_ns;    /* where its clocks begin */
-	uint64_t suspended_ns; /* how long its machine was: counted by the fast clock only */
-	unsigned ceilings;     /* FX_CEILING so far */
-	uint64_t ceiling_n;    /* the last one */
+	uint64_t booted_ns;     /* where its clocks begin */
+	uint64_t suspended_ns;  /* how long its machine was: counted by the fast clock only */
+	unsigned ceilings;      /* FX_CEILING so far */
+	uint64_t ceiling_n;     /* the last one */
+	uint64_t idle_until_ns; /* 0: it had an event after its last tick */
 };
 
 struct fixture_result {

@@ -46,6 +46,7 @@ struct play {
 	uint64_t last_due_ns[NODES_MAX + 1][NODES_MAX + 1];
 	unsigned seen;               /* of the mail */
 	const struct client *holder; /* the last one */
+	uint64_t tick_ns;            /* no node has work of its own before */
 	uint64_t free_ns, longest_ns;
 	unsigned grants;
 };
@@ -78,6 +79,7 @@ static void deliver_mail(struct play *p)
 		if (!m->used || p->due_ns[i % MAIL_MAX] > f->now_ns)
 			continue;
 		m->delayed = false;
+		p->tick_ns = 0;
 		assert_true(fixture_deliver_one(f));
 		take_mail(p);
 	}
@@ -86,6 +88,7 @@ static void deliver_mail(struct play *p)
 static void ask(struct play *p, struct client *c)
 {
 	char value[16];
+	p->tick_ns = 0;
 	(void)snprintf(value, sizeof value, "%u", (unsigned)(c - p->client));
 	if (c->state == HOLDS) {
 		c->tag = fixture_release(p->f, c->node, p->key, value);
@@ -138,13 +141,21 @@ static void clients_act(struct play *p)
 	f->n_results = 0;
 }
 
-static void tick(struct fixture *f)
+/* As on a server, idle engines get no tick before the time that they have named. */
+static void tick(struct play *p)
 {
-	bool hold = f->hold;
-	f->hold = true;
-	f->now_ns -= MS - STEP_US * US;
+	struct fixture *f = p->f;
+	f->now_ns += STEP_US * US;
+	if (f->now_ns < p->tick_ns)
+		return;
+	f->now_ns -= MS;
 	fixture_run_ms(f, 1);
-	f->hold = hold;
+	uint64_t wait_ns = RUN_MS * MS;
+	for (unsigned id = 1; id <= f->n; id++) {
+		uint64_t ns = engine_wait_ns(f->node[id].engine, &f->node[id].time);
+		wait_ns = ns < wait_ns ? ns : wait_ns;
+	}
+	p->tick_ns = f->now_ns + wait_ns;
 }
 
 static void play(uint64_t seed)
@@ -160,7 +171,7 @@ static void play(uint64_t seed)
 			.waits = i > 0,
 			.next_ns = p.f->now_ns + i * MS};
 	for (uint64_t end_ns = p.f->now_ns + RUN_MS * MS; p.f->now_ns < end_ns;) {
-		tick(p.f);
+		tick(&p);
 		deliver_mail(&p);
 		clients_act(&p);
 		bool is_free = p.free_ns != 0 && p.f->now_ns > p.free_ns;
