@@ -41,6 +41,7 @@ foreach t : [
     ['addresses', 360, true],
     ['users', 360, true],
     ['tls_nodes', 360, true, ['WhoGetsIn', 'Start'], not openssl.found()],
+    ['tls_nodes', 360, true, ['Unasked'], not openssl.found()],
     ['tls_renewals', 360, true, [], not openssl.found()],
     ['replicas', 600, true, ['Reads', 'Log']],
     ['saved_leases', 360, true],

@@ -224,6 +224,26 @@ class Start(Secured):
             cluster[1].terminate()
 
 
+class Unasked(Secured):
+    def test_a_node_notices_each_step_to_another_secret(self) -> None:
+        """Danger: without a SIGHUP the old secret still lets a node in, or the new one does not."""
+        cluster = self.make(2, **PATIENT)
+        watcher, other = cluster.nodes
+        old, new = new_secret(), new_secret()
+        self.secure(old)
+        cluster.start()
+        for count, lines in enumerate(((old, new), (new, old), (new,)), 1):
+            self.write("secret1", *lines)
+            eventually(lambda: watcher.log().count("read again") == count, "the file is read again", 60, pause=0.2)
+        other.kill()
+        other.start()
+        self.assert_said(watcher, "it has another secret than this node")
+        self.write("secret2", new)
+        other.send_signal(signal.SIGHUP)
+        cluster.wait_active()
+        cluster.close()
+
+
 class UnderLoad(Secured):
     def restart(self, node, how):
         if how == "kill":
@@ -281,8 +301,7 @@ class UnderLoad(Secured):
             for node in cluster.nodes:
                 self.write(f"secret{node.id}", *lines)
                 said = node.log().count("read again")
-                if node.id != 2:  # it looks by itself
-                    node.send_signal(signal.SIGHUP)
+                node.send_signal(signal.SIGHUP)
                 eventually(lambda: node.log().count("read again") > said, "the file is read again", 60)
             load.more()
         self.assertEqual({node.id: node.log().count(" up (") for node in cluster.nodes}, ups)
