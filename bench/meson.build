@@ -29,7 +29,7 @@ test('training', training, args: '3', suite: 'build')
 test('training_threads', training, args: '1x2', suite: 'build')
 
 # For bench/compare only.
-nghttp2 = dependency('libnghttp2', required: false)
+nghttp2 = dependency('libnghttp2', method: 'pkg-config', required: false)
 if nghttp2.found()
     executable('rival-bench', generator, load, 'rivals.c', 'speak_etcd.c', 'speak_zookeeper.c',
         dependencies: load_deps + nghttp2, include_directories: inc)
