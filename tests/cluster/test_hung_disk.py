@@ -12,7 +12,14 @@ from harness import LOCKERD, Client, Closed, Cluster, Node, RespError, eventuall
 from single_faults import PROGRAMS
 from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
-from test_state_files import QUICK, read, state_path, write
+from test_state_files import QUICK, SECOND_SLOT, read, state_path, write
+
+AT_PROMISED, AT_ACCEPTED = 40, 48  # in a slot of the state file
+
+
+def has_ballot(node: Node, at: int) -> bool:
+    data = read(state_path(node))
+    return any(any(data[slot + at:][:8]) for slot in (0, SECOND_SLOT))
 
 
 class Disks(Checking):
@@ -113,6 +120,8 @@ class HungChange(Disks):
     def test_no_promise_goes_before_its_write(self) -> None:
         """Danger: the master forgets its promise in a loss of power, and an epoch is decided twice."""
         self.assertWord(self.operator.read(), "NOQUORUM")
+        self.assertTrue(has_ballot(self.proposer, AT_PROMISED))
+        self.assertFalse(has_ballot(self.proposer, AT_ACCEPTED), "the proposer has counted the promise")
         self.flag.unlink()
         self.assertEqual(self.cluster.set_nodes_at_last((1, 2), by=self.proposer), b"OK")
 
