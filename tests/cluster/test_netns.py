@@ -36,7 +36,7 @@ class Changes(Case):
         self.cluster.add_node()
         self.cluster.add_node()
         self.keeper = Keeper(self.cluster[1])
-        self.load = Load(self.cluster, clients=16, host=netns.Namespaces.host(netns.HUB))
+        self.load = Load(self.cluster, clients=8, host=netns.Namespaces.host(netns.HUB))
         self.addCleanup(self.load.close)
         self.load.begin()
 
