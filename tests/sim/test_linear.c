@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+enum { TOKENS = 5000 }; /* more than the judge has chains for them */
+
 static struct world world;
 
 void violation(struct world *w, enum verdict_of_run what, const char *format, ...)
@@ -140,6 +142,18 @@ static void value_of_the_instance_before(bool bad)
 	op(OP_READ_QUORUM, 2, OUT_OK, 20);
 }
 
+/* Danger: the judge takes a lock that is back after its release for an attempt that nobody saw. */
+static void released_lock_is_read(bool bad)
+{
+	world.shard_level = true;
+	world.forgotten.n = UINT64_MAX; /* tokens need not rise */
+	for (uint64_t token = 1; token <= TOKENS; token++) {
+		op(OP_LOCK, 1, OUT_OK, token);
+		op(OP_RELEASE, 1, OUT_OK, token);
+	}
+	op(OP_READ_QUORUM, 1, OUT_OK, bad ? 1 : TOKENS + 1);
+}
+
 static void token_falls_before_the_loss(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 10)->until = 0;
@@ -222,6 +236,7 @@ int main(void)
 		TWINS(release_of_no_lock),
 		TWINS(invented_value),
 		TWINS(value_of_the_instance_before),
+		TWINS(released_lock_is_read),
 		TWINS(token_falls_before_the_loss),
 		TWINS(token_falls_from_above_the_lost_ceiling),
 		TWINS(many_attempts_are_read_after_the_loss),
