@@ -69,7 +69,7 @@ static void fatal(void *arg, const char *reason)
 	/* First, for the disk may hang. */
 	atomic_store_explicit(&n->ready, false, memory_order_release);
 	threads_ask_to_stop(n);
-	newcomers_stop(n);
+	ports_refuse_tls(n);
 	durable_settle(n, clocks(n).mclk);
 	/* The file stays, and must not say that it knows all that was promised. */
 	struct members_register reg = n->state.reg;

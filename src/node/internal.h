@@ -279,6 +279,8 @@ int ports_open(struct node *n, char *why, size_t why_bytes);
 void ports_close(struct node *n);
 /* Refuse new clients of a thread that has ended: ports_close() may wait for the disk. */
 void ports_refuse(const struct shard_thread *t);
+/* Refuse new clients by TLS, without waiting for the door: its files may hang. */
+void ports_refuse_tls(const struct node *n);
 void ports_close_tls(struct node *n);
 
 /* ---- newcomers.c: clients that come by TLS, from the door to the shards ---- */

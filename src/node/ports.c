@@ -219,6 +219,12 @@ static int open_tls_ports(struct node *n, char *why, size_t why_bytes)
 	return r;
 }
 
+void ports_refuse_tls(const struct node *n)
+{
+	for (unsigned i = 0; i < n->tls_ports.n; i++)
+		sock_refuse(n->tls_ports.all[i].fd);
+}
+
 void ports_close_tls(struct node *n)
 {
 	for (unsigned i = 0; i < n->tls_ports.n; i++)

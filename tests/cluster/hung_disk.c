@@ -1,22 +1,42 @@
-/* For LD_PRELOAD: fsync() hangs while the file exists that HUNG_DISK names. It writes "hangs" into
- * that file first. */
+/* For LD_PRELOAD: fsync() hangs while the file exists that HUNG_DISK names, and open() of a
+ * certificate while that of HUNG_CERTS does. Each writes "hangs" into its file first. */
+#undef _FORTIFY_SOURCE /* it has an open() of its own */
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 enum { LOOK_US = 10000 };
 
+static void hang(const char *variable)
+{
+	const char *path = getenv(variable);
+	int flag = path ? openat(AT_FDCWD, path, O_WRONLY | O_CLOEXEC) : -1;
+
+	if (flag < 0)
+		return;
+	(void)!write(flag, "hangs", 5);
+	(void)close(flag);
+	while (access(path, F_OK) == 0)
+		(void)usleep(LOOK_US);
+}
+
 __attribute__((visibility("default"))) int fsync(int fd)
 {
-	const char *path = getenv("HUNG_DISK");
-	int flag = path ? open(path, O_WRONLY | O_CLOEXEC) : -1;
-
-	if (flag >= 0) {
-		(void)!write(flag, "hangs", 5);
-		(void)close(flag);
-		while (access(path, F_OK) == 0)
-			(void)usleep(LOOK_US);
-	}
+	hang("HUNG_DISK");
 	return (int)syscall(SYS_fsync, fd);
+}
+
+__attribute__((visibility("default"))) int open(const char *file, int oflag, ...)
+{
+	va_list more;
+
+	va_start(more, oflag);
+	mode_t mode = oflag & O_CREAT ? va_arg(more, mode_t) : 0;
+	va_end(more);
+	if (strstr(file, ".crt"))
+		hang("HUNG_CERTS");
+	return openat(AT_FDCWD, file, oflag, mode);
 }

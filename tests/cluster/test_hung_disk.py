@@ -4,6 +4,7 @@ import os
 import resource
 import signal
 import time
+import unittest
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from test_operations import AHEAD_MS, state_file_errors
 from test_state_files import QUICK, SECOND_SLOT, read, state_path, write
 
 AT_PROMISED, AT_ACCEPTED = 40, 48  # in a slot of the state file
+HAS_TLS = b"libssl.so" in Path(LOCKERD).read_bytes()
 
 
 def has_ballot(node: Node, at: int) -> bool:
@@ -23,11 +25,11 @@ def has_ballot(node: Node, at: int) -> bool:
 
 
 class Disks(Checking):
-    def hanging_flag(self, node: Node) -> Path:
-        """From its next start on, the writes of `node` hang while this file exists."""
+    def hanging_flag(self, node: Node, variable: str = "HUNG_DISK") -> Path:
+        """From its next start on, `node` hangs while this file exists: see hung_disk.c."""
         flag = Path(node.log_path + ".hung")
         self.addCleanup(flag.unlink, missing_ok=True)
-        node.env = {"LD_PRELOAD": os.path.join(PROGRAMS, "hung_disk.so"), "HUNG_DISK": str(flag)}
+        node.env = {"LD_PRELOAD": os.path.join(PROGRAMS, "hung_disk.so"), variable: str(flag)}
         return flag
 
 
@@ -206,15 +208,6 @@ class HungStart(Disks):
 
 
 class OldCopy(Disks):
-    def tls_port(self, node: Node) -> list[str]:
-        """From its next start on, `node` listens for TLS at this address. None in a build without TLS."""
-        if b"libssl.so" not in Path(LOCKERD).read_bytes():
-            return []
-        address = free_address()
-        certs = Certs(self, "--node", address.split(":")[0])
-        node.options.update(tls_listen=address, tls_cert=certs("node.crt"), tls_key=certs("node.key"))
-        return [address]
-
     def abstains_after(self, stop: Callable[[Node], object], status: int) -> None:
         """Master 3 hears of its old copy during a write, and `stop` ends it with that exit status."""
         cluster = self.enterContext(Cluster(3, **QUICK))
@@ -251,36 +244,67 @@ class OldCopy(Disks):
     def test_an_error_that_ends_the_node_writes_it_too(self) -> None:
         self.abstains_after(lambda node: resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (64, 64)), 1)
 
-    def test_a_master_that_must_stop_does_not_vote_while_its_disk_hangs(self) -> None:
-        """Danger: it knows that it has forgotten locks, and grants their keys until the disk answers."""
-        cluster = Cluster(1, max_lease=120000)
-        self.addCleanup(cluster.abandon)
-        master, replica = cluster[1], cluster.add_node()
-        ports = [master.address, *self.tls_port(master)]
-        self.assertEqual(cluster.set_nodes_at_last((1,), (replica.id,)), b"OK")
+
+class MustStop(Disks):
+    def setUp(self) -> None:
+        """The only master is down, and has an old copy of its file. The replica that knows that stands still."""
+        super().setUp()
+        self.cluster = Cluster(1, max_lease=120000)
+        self.addCleanup(self.cluster.abandon)
+        master = self.master = self.cluster[1]
+        self.replica = self.cluster.add_node()
+        self.assertEqual(self.cluster.set_nodes_at_last((1,), (self.replica.id,)), b"OK")
         master.terminate()
         copy = read(state_path(master))
-        cluster.wait_active(nodes=[master.start()])
-        cluster.wait_known(replica, master)
-        replica.pause()
+        self.cluster.wait_active(nodes=[master.start()])
+        self.cluster.wait_known(self.replica, master)
+        self.replica.pause()
         master.kill()
         write(state_path(master), copy)
-        flag = self.hanging_flag(master)
-        with master.start().client() as client:
-            eventually(lambda: isinstance(client.cmd("LOCK", "k", "v", 1000), list), "it votes by the old copy")
-            flag.touch()
-            replica.resume()
-            eventually(lambda: "has voted by it" in master.log() and flag.read_text(), "the last write hangs")
-            with self.assertRaises((Closed, ConnectionError)):
-                eventually(lambda: client.cmd("PING") is None, "the shard has closed the connection")
-        # Danger: the kernel accepts clients that nobody answers, and they do not try another node.
-        for port in ports:
+        self.ports = [master.address]
+        if HAS_TLS:
+            self.ports.append(free_address())
+            certs = Certs(self, "--node", self.ports[1].split(":")[0], shared=True)
+            master.options.update(tls_listen=self.ports[1], tls_cert=certs("node.crt"), tls_key=certs("node.key"))
+
+    def votes(self) -> Client:
+        client = self.enterContext(self.master.start().client())
+        eventually(lambda: isinstance(client.cmd("LOCK", "k", "v", 1000), list), "it votes by the old copy")
+        return client
+
+    def refuses_until_its_end(self, flag: Path) -> None:
+        """Danger: the kernel accepts clients that nobody answers, and they do not try another node."""
+        for port in self.ports:
             with self.assertRaises(ConnectionError):
                 eventually(lambda: Client(port).close(), f"{port} refuses", timeout=10, pause=0.1)
         flag.unlink()
-        self.assertEqual(master.wait_exit(), 1)
-        self.assertNotIn("unasked", master.log())
-        cluster.close()
+        self.assertEqual(self.master.wait_exit(), 1)
+        self.assertNotIn("unasked", self.master.log())
+        self.cluster.close()
+
+    def test_it_does_not_vote_while_its_disk_hangs(self) -> None:
+        """Danger: it knows that it has forgotten locks, and grants their keys until the disk answers."""
+        flag = self.hanging_flag(self.master)
+        client = self.votes()
+        flag.touch()
+        self.replica.resume()
+        eventually(lambda: "has voted by it" in self.master.log() and flag.read_text(), "the last write hangs")
+        with self.assertRaises((Closed, ConnectionError)):
+            eventually(lambda: client.cmd("PING") is None, "the shard has closed the connection")
+        self.refuses_until_its_end(flag)
+
+    @unittest.skipUnless(HAS_TLS, "built without OpenSSL")
+    def test_its_abstention_does_not_wait_for_certificates(self) -> None:
+        """Danger: it is killed while their mount hangs, and votes on the members after the next start."""
+        flag = self.hanging_flag(self.master, "HUNG_CERTS")
+        self.votes()
+        flag.touch()
+        self.master.send_signal(signal.SIGHUP)
+        eventually(flag.read_text, "the certificate hangs")
+        self.assertFalse(has_ballot(self.master, AT_PROMISED))
+        self.replica.resume()
+        eventually(lambda: has_ballot(self.master, AT_PROMISED), "the abstention is written")
+        self.refuses_until_its_end(flag)
 
 
 if __name__ == "__main__":
