@@ -112,7 +112,7 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 			   : conn->state == CONN_CONNECTING ? "connection"
 			   : conn->state == CONN_SHAKING    ? "answer to TLS"
 							    : "greeting";
-	long long ms = (t->at_ns - conn->awaited_ns) / NS_PER_MS;
+	long long ms = t->at_ns > conn->awaited_ns ? (t->at_ns - conn->awaited_ns) / NS_PER_MS : 0;
 
 	conn->slow |= !conn->hurried && greeting_ns(conn) < c->connect_ns;
 	conn->cut_short |= conn->hurried;

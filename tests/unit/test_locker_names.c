@@ -78,6 +78,22 @@ static void test_names_are_waited_for(void **state)
 	assert_int_equal(names_asked, 1);
 }
 
+/* Danger: a request that is overdue cuts the next look-up short, "within -100 ms". */
+static void test_a_late_loop_reports_no_negative_time(void **state)
+{
+	world.client->call_ns = 1200 * NS_PER_MS;
+	fake_refuse(&world.nodes[1]);
+	submit();
+	world_pass(&world, 500);
+	submit();
+	world_pass(&world, 100);
+	world_step(&world);
+	world_pass(&world, 800);
+	world_settle(&world);
+	assert_int_equal(heard.calls, 2);
+	assert_non_null(strstr(heard.reply.message, "no address within 0 ms"));
+}
+
 static void test_names_hold_up_nothing(void **state)
 {
 	submit();
@@ -625,6 +641,7 @@ int main(void)
 		TEST(test_a_spare_node_that_has_moved),
 		TEST(test_a_spare_without_an_address_is_looked_up_again),
 		TEST(test_one_address_gets_pings_on_the_connection_of_the_waiters),
+		TEST(test_a_late_loop_reports_no_negative_time),
 		TEST(test_names_hold_up_nothing),
 		TEST(test_names_that_are_none),
 		TEST(test_names_are_looked_up_again_after_a_failure),
