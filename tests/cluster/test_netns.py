@@ -36,7 +36,9 @@ class Changes(Case):
         self.cluster.add_node()
         self.cluster.add_node()
         self.keeper = Keeper(self.cluster[1])
-        self.load = Load(self.cluster, clients=8, host=netns.Namespaces.host(netns.HUB))
+        # In this order the clients of the registers are at nodes 2 and 4, on both sides of each cut.
+        nodes = [self.cluster[i] for i in (1, 3, 5, 2, 4)]
+        self.load = Load(self.cluster, nodes, clients=8, host=netns.Namespaces.host(netns.HUB))
         self.addCleanup(self.load.close)
         self.load.begin()
 
