@@ -28,7 +28,7 @@ uint32_t client_first_value(uint32_t value)
 	return value;
 }
 
-/* Each operation follows the one before, and all leases outlast the history. */
+/* Each operation follows the one before, and a lease lasts for 500 of them. */
 static struct record *op(uint8_t kind, uint32_t value, uint8_t outcome, uint64_t token)
 {
 	struct record *r = &world.history.record[world.history.records++];

@@ -261,8 +261,8 @@ static void tick_until_idle(struct fixture *f, unsigned id)
 	n->idle_until_ns = wait_ns < UINT64_MAX - f->now_ns ? f->now_ns + wait_ns : UINT64_MAX;
 }
 
-/* As on a server, an engine gets no tick before the time that it has named. But the test may have
- * changed it before the first millisecond, and may look at it after the last. */
+/* An engine gets a tick after an event, and at the time that it has named. It also gets one in the
+ * first and the last millisecond: the test may have changed it, and may look at it. */
 void fixture_run_ms(struct fixture *f, uint64_t ms)
 {
 	for (uint64_t i = 0; i < ms; i++) {

@@ -141,7 +141,7 @@ static void clients_act(struct play *p)
 	f->n_results = 0;
 }
 
-/* As on a server, idle engines get no tick before the time that they have named. */
+/* The engines get a tick after an event, and at a time that one of them has named. */
 static void tick(struct play *p)
 {
 	struct fixture *f = p->f;
