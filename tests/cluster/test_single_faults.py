@@ -70,7 +70,7 @@ class ManyLocks(TestCase):
 
         _, violations = run(Trial("spoil", keys=12, ttl_ms=1000, habits=("publishes", "leads")), spoil)
         for words in (r"leads-\d+ has two holders", r"leads-\d+ was lost", r"leads-\d+ stays shut",
-                      "went back for an observer", "went back for a follower",
+                      r"unsafe: \S+ went back for an observer", r"unsafe: \S+ went back for a follower",
                       "out of date for an observer", "out of date for a follower"):
             self.assertRegex(str(violations), words)
 

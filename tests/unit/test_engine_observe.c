@@ -199,6 +199,26 @@ static void test_observe_sees_a_lease_that_a_report_lengthens(void **state)
 	fixture_free(f);
 }
 
+/* Danger: an observer stays at a value that only one master has had, or at the one before it. */
+static void test_observe_follows_a_write_that_is_undone_and_repeated(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "a", 60000);
+	uint64_t tag = observe(f, 1, "k");
+	fixture_delay(f, 1, 2, 0);
+	fixture_delay(f, 2, 1, 0);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "a", "b")), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_read(f, 2, "k", true)), OUT_OK); /* writes back */
+	fixture_delay(f, 1, 3, MSG_ACCEPT);
+	uint64_t update = fixture_update(f, 1, "k", "b", "c");
+	assert_null(fixture_result(f, update));
+	assert_string_equal(told(f, tag), "Ga Ub Uc");
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, update), OUT_OK);
+	assert_string_equal(told(f, tag), "Ga Ub Uc Ub Uc");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -209,6 +229,7 @@ int main(void)
 		cmocka_unit_test(test_observe_tells_when_it_cannot_tell),
 		cmocka_unit_test(test_observers_are_limited),
 		cmocka_unit_test(test_observe_sees_a_lease_that_a_report_lengthens),
+		cmocka_unit_test(test_observe_follows_a_write_that_is_undone_and_repeated),
 	};
 	return cmocka_run_group_tests_name("engine_observe", tests, NULL, NULL);
 }

@@ -26,8 +26,8 @@ static void on_updated(void *context, const struct locker_reply *reply)
 	struct actor *h = context;
 
 	h->has_asked = false;
-	if (reply->outcome == LOCKER_OK && h->key->last == h)
-		h->key->state.updates = h->updates;
+	if (reply->outcome == LOCKER_OK)
+		note_update(h);
 }
 
 static void on_acquired(void *context, const struct locker_reply *reply)

@@ -1,7 +1,8 @@
 /* Many holders with different habits share three clients, and judge what happens to their locks.
  * usage: holders NODES NODES NODES KEYS TTL-MS SEED HABIT...
  * Prints "ready" when each key was granted, and runs until its input ends. Then it prints "grants
- * N". Every other line is a violation: "unsafe: ..." or "late: ...". See single_faults.py. */
+ * N". Every other line is a violation: "unsafe: ...", "late: ..." or "excused: ...". See
+ * single_faults.py. */
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,8 +75,10 @@ static void run(void)
 			actors[i].role->step(&actors[i], at_ms);
 		for (int i = 0; i < CLIENTS; i++)
 			locker_process(clients[i]);
-		for (int i = 0; i < trial.keys; i++)
+		for (int i = 0; i < trial.keys; i++) {
+			settle_updates(&keys[i], at_ms);
 			judge_unused(&keys[i], at_ms);
+		}
 	}
 }
 

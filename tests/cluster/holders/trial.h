@@ -9,6 +9,10 @@ enum {
 	/* A key with a waiter may be unused for a lease, if its grant was lost with a node, and
 	 * then for this long, until the waiter has left that node. */
 	FAILOVER_MS = 3000,
+	/* A node shows an update before it is decided, and a write-back may undo it there
+	 * (protocol.md 4). That write-back is sent before the update succeeds, and lives so long.
+	 */
+	UNDO_MS = 1000,
 };
 
 struct habit {
@@ -28,11 +32,20 @@ struct state {
 	bool is_held;
 };
 
+/* Numbers of updates that have succeeded under the last grant. */
+struct settling {
+	long settled; /* more than UNDO_MS ago */
+	long next;    /* at next_ms */
+	int64_t next_ms;
+	int64_t last_ms; /* of the last update */
+};
+
 struct key {
 	char name[32];
 	const struct habit *habit;
 	struct actor *last; /* has got the last grant */
 	struct state state;
+	struct settling settling;
 	int64_t unused_since_ms; /* 0: it is held, or that was reported */
 };
 
@@ -70,10 +83,12 @@ extern struct trial {
 } trial;
 
 int64_t now_ms(void);
-/* Prints a violation. @kind is "unsafe" or "late". */
+/* Prints a violation. @kind is "unsafe", "late" or "excused". */
 void report(const char *kind, const struct key *k, const char *what, const char *detail);
 /* Judges the grant, and makes @a the key's holder. */
 void begin_turn(struct actor *a, uint64_t token);
 void end_turn(struct actor *a);
 void lose_turn(struct actor *a, enum locker_outcome reason);
+void note_update(struct actor *a);
+void settle_updates(struct key *k, int64_t at_ms);
 void judge_unused(struct key *k, int64_t at_ms);

@@ -1,4 +1,5 @@
-/* Observers and followers. Neither may go back, nor stay behind the key's true state. */
+/* Observers and followers. Neither may go back behind a settled update or to an earlier grant, nor
+ * stay behind the key's true state. */
 #include <stdlib.h>
 
 #include "trial.h"
@@ -15,6 +16,11 @@ static bool is_before(const struct state *a, const struct state *b)
 	return a->token < b->token || (a->token == b->token && a->updates < b->updates);
 }
 
+static bool may_be_write_back(const struct actor *w, const struct state *seen)
+{
+	return seen->token == w->seen.token && seen->updates >= w->key->settling.settled;
+}
+
 static void see(struct actor *w, const struct locker_reply *reply)
 {
 	if (reply->outcome == LOCKER_NONE)
@@ -25,7 +31,8 @@ static void see(struct actor *w, const struct locker_reply *reply)
 		.token = reply->token, .updates = strtol(reply->value, NULL, 10), .is_held = true};
 
 	if (is_before(&seen, &w->seen))
-		report("unsafe", w->key, "went back for ", name_of(w));
+		report(may_be_write_back(w, &seen) ? "excused" : "unsafe", w->key, "went back for ",
+			name_of(w));
 	w->seen = seen;
 }
 
