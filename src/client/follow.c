@@ -24,13 +24,18 @@ static void look_in(struct follower *f, int64_t ms)
 	timer_set(&f->client->timers, &f->look, f->client->now_ns + ms * NS_PER_MS);
 }
 
-/* Nothing is wrong. */
-static void look_later(struct follower *f)
+static void node_is_in_touch(struct follower *f)
+{
+	f->node = IN_TOUCH;
+	timer_cancel(&f->client->timers, &f->look);
+}
+
+/* Only a change or an answer puts the check off: a node may keep pushing that it knows nothing. */
+static void check_later(struct follower *f)
 {
 	if (f->thorough)
-		look_in(f, THOROUGH_MS);
-	else
-		timer_cancel(&f->client->timers, &f->look);
+		timer_set(
+			&f->client->timers, &f->check, f->client->now_ns + THOROUGH_MS * NS_PER_MS);
 }
 
 static void report_trouble(struct follower *f, const struct locker_reply *reply)
@@ -59,6 +64,8 @@ static void set_state(struct follower *f, enum locker_outcome state, struct byte
 	f->value = kept;
 	f->state = state;
 	f->overtaken = true;
+	f->in_trouble = false;
+	check_later(f);
 	f->changed(f, NULL);
 }
 
@@ -196,13 +203,12 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	/* It says so again to each newcomer of this connection. */
 	if (news->state == NEWS_LOST && f->node == SILENT && !is_first)
 		return;
-	f->node = IN_TOUCH;
+	node_is_in_touch(f);
 	f->refused_ms = REFUSED_MIN_MS;
 	f->ahead |= is_first;
 	f->crossed = true;
 	if (is_first || news->state != NEWS_HELD)
 		f->node_values = 0;
-	look_later(f);
 	if (news->state == NEWS_LOST) {
 		node_is_silent(f, is_first);
 		return;
@@ -223,9 +229,9 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 static void majority_failed(struct follower *f, const struct locker_reply *reply)
 {
 	report_trouble(f, reply);
-	if (f->node != BEHIND) {
-		look_later(f);
-	} else if (f->state == LOCKER_NONE && !f->thorough && f->node_values == 0) {
+	if (f->node != BEHIND)
+		return;
+	if (f->state == LOCKER_NONE && !f->thorough && f->node_values == 0) {
 		/* Without a majority, all elections get here together. */
 		look_in(f, f->doubt_ms);
 		f->doubt_ms = f->doubt_ms < DOUBT_MAX_MS / 2 ? 2 * f->doubt_ms : DOUBT_MAX_MS;
@@ -237,9 +243,8 @@ static void majority_failed(struct follower *f, const struct locker_reply *reply
 static void majority_shows_nobody(struct follower *f)
 {
 	f->in_trouble = f->doubts = false;
-	f->node = IN_TOUCH;
+	node_is_in_touch(f);
 	is_free(f);
-	look_later(f);
 }
 
 static void majority_shows_holder(struct follower *f, const struct locker_reply *reply)
@@ -255,8 +260,7 @@ static void majority_shows_holder(struct follower *f, const struct locker_reply 
 		f->catch_up_ns = f->client->now_ns + PAUSE_MS * NS_PER_MS;
 	f->ahead = !node_has_shown(f, hash, NODE_HASHES);
 	if (node_has_shown(f, hash, 1)) {
-		f->node = IN_TOUCH;
-		look_later(f);
+		node_is_in_touch(f);
 	} else if (f->crossed) {
 		ask_majority_soon(f); /* the node's state may be newer than this answer */
 	} else {
@@ -265,18 +269,32 @@ static void majority_shows_holder(struct follower *f, const struct locker_reply 
 	}
 }
 
+/* The node stays silent, and its time runs on. */
+static void majority_stands_in(struct follower *f, const struct locker_reply *reply)
+{
+	if (reply->outcome == LOCKER_NONE)
+		is_free(f);
+	if (reply->outcome != LOCKER_OK)
+		return;
+	is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
+	f->ahead = true;
+}
+
 static void majority_replied(
 	struct locker_client *c, struct request *r, const struct locker_reply *reply)
 {
 	struct follower *f = r->context;
 
 	f->asked = NULL;
+	check_later(f);
 	/* Without a watch the timer is for the next one, which tells the state. */
-	if (!f->watch || f->node == SILENT || (f->node != BEHIND && !f->thorough))
+	if (!f->watch || (f->node != BEHIND && !f->thorough))
 		return;
 	if (f->overtaken) {
-		if (f->look.slot == 0)
+		if (f->node == BEHIND && f->look.slot == 0)
 			look_in(f, 0); /* it was due meanwhile */
+	} else if (f->node == SILENT) {
+		majority_stands_in(f, reply);
 	} else if (reply->outcome == LOCKER_OK) {
 		majority_shows_holder(f, reply);
 	} else if (reply->outcome == LOCKER_NONE) {
@@ -284,6 +302,29 @@ static void majority_replied(
 	} else {
 		majority_failed(f, reply);
 	}
+}
+
+/* False: there is no memory for the question. */
+static bool ask_majority(struct follower *f)
+{
+	struct locker_client *c = f->client;
+	struct locker_command holder = {.verb = LOCKER_HOLDER, .key = f->key, .quorum = true};
+
+	if (f->asked)
+		return true;
+	f->overtaken = f->crossed = false;
+	keep_last_node_value(f);
+	f->asked = request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);
+	return f->asked != NULL;
+}
+
+static void check(struct locker_client *c, struct timer *t)
+{
+	struct follower *f = container_of(t, struct follower, check);
+
+	check_later(f);
+	if (f->told_attempt != 0)
+		(void)ask_majority(f);
 }
 
 /* ---- the watch ---- */
@@ -308,7 +349,6 @@ static void watch_over(struct locker_client *c, struct request *r, const struct 
 static void look(struct locker_client *c, struct timer *t)
 {
 	struct follower *f = container_of(t, struct follower, look);
-	struct locker_command holder = {.verb = LOCKER_HOLDER, .key = f->key, .quorum = true};
 
 	if (!f->watch) {
 		f->watch = request_observe(c, f->key, key_reported, watch_over, f);
@@ -317,13 +357,8 @@ static void look(struct locker_client *c, struct timer *t)
 	} else if (f->node == SILENT) {
 		if (f->watch->stands)
 			conn_fail(f->watch->conn, LOCKER_NOTREADY, "has no copy to tell from");
-	} else if (!f->asked) {
-		f->overtaken = f->crossed = false;
-		keep_last_node_value(f);
-		f->asked =
-			request_submit(c, &holder, c->call_ns, c->answer_ns, majority_replied, f);
-		if (!f->asked)
-			look_in(f, PAUSE_MS);
+	} else if (!ask_majority(f)) {
+		look_in(f, PAUSE_MS);
 	}
 }
 
@@ -332,18 +367,29 @@ int follower_init(struct follower *f)
 	f->state = LOCKER_UNKNOWN;
 	f->refused_ms = REFUSED_MIN_MS;
 	f->look.fire = look;
-	return timer_reserve(&f->client->timers);
+	f->check.fire = check;
+	int r = timer_reserve(&f->client->timers);
+	if (r < 0 || !f->thorough)
+		return r;
+	r = timer_reserve(&f->client->timers);
+	if (r < 0)
+		timer_unreserve(&f->client->timers);
+	return r;
 }
 
 void follower_start(struct follower *f)
 {
 	look_in(f, 0);
+	check_later(f);
 }
 
 void follower_fini(struct follower *f)
 {
 	timer_cancel(&f->client->timers, &f->look);
+	timer_cancel(&f->client->timers, &f->check);
 	timer_unreserve(&f->client->timers);
+	if (f->thorough)
+		timer_unreserve(&f->client->timers);
 	if (f->asked)
 		f->asked->done = NULL;
 	if (f->watch) {

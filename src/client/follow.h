@@ -33,7 +33,8 @@ struct follower {
 	unsigned told_attempt; /* of watch, when the last news came; 0: none */
 	int64_t refused_ms;    /* the pause after the next refusal */
 	int64_t doubt_ms;      /* likewise, after the next failure to check an expiry */
-	struct timer look;
+	struct timer look;     /* what the node's state demands */
+	struct timer check; /* thorough: the next question to a majority, whatever the node says */
 	enum locker_outcome state; /* LOCKER_OK: held, LOCKER_NONE; else why it is not known */
 	uint64_t token;            /* of the latest holder that was reported */
 	struct lock_value *value;  /* LOCKER_OK */

@@ -75,6 +75,10 @@ static void note(struct fake_node *n, int fd, const struct resp_request *request
 		send_raw(n, fd, info, strlen(info));
 		return;
 	}
+	if (n->holder && bytes_eq(request->argv[0], bytes_str("HOLDER"))) {
+		send_raw(n, fd, n->holder, strlen(n->holder));
+		return;
+	}
 	if (bytes_eq(request->argv[0], bytes_str("PING"))) {
 		n->pings++;
 		send_raw(n, fd, "+PONG\r\n", 7);

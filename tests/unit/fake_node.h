@@ -17,6 +17,7 @@ struct fake_node {
 	int port;
 	const char *greeting;    /* raw, instead of the usual */
 	const char *shardinfo;   /* raw; NULL: a node that does not know it */
+	const char *holder;      /* raw, to each HOLDER; NULL: the test answers */
 	bool crowded;            /* accepts no new connection, and serves the old ones */
 	bool silent;             /* reads nothing */
 	int hung_fd;             /* reads nothing of this connection; 0: none */

@@ -248,20 +248,24 @@ static void strike(void)
 		push_state();
 }
 
+static void fire_if_due(struct timer *t)
+{
+	if (t->slot == 0 || t->at_ns > m.client.now_ns)
+		return;
+	timer_cancel(&m.client.timers, t);
+	t->fire(&m.client, t);
+}
+
 static void step(void)
 {
-	struct timer *look = &m.follower.look;
-
 	m.now_ms += STEP_MS;
 	m.client.now_ns = m.now_ms * NS_PER_MS;
 	if (m.follower.watch)
 		serve_watch();
 	if (question.done)
 		serve_read();
-	if (look->slot != 0 && look->at_ns <= m.client.now_ns) {
-		timer_cancel(&m.client.timers, look);
-		look->fire(&m.client, look);
-	}
+	fire_if_due(&m.follower.look);
+	fire_if_due(&m.follower.check);
 }
 
 static void pass(int ms)
@@ -351,6 +355,29 @@ static void test_follower_does_without_the_copy_that_its_node_has_lost(void **st
 	}
 }
 
+/* As behind a link that comes and goes: each repair of the key fails.
+ * Danger: each push puts the question to a majority off, and nobody seems to lead for good. */
+static void test_observer_does_without_a_node_that_wavers(void **state)
+{
+	for (unsigned seed = first_seed | 1; seed < first_seed + runs; seed += 2) {
+		play(seed, false);
+		pass(SETTLE_MS);
+		lose_copy();
+		int steps_per_push = 1 << draw(8);
+
+		for (int i = 0; i < (LOOK_MS + SETTLE_MS) / STEP_MS; i++, step()) {
+			if (draw(steps_per_push) > 0)
+				continue;
+			if (m.is_silent)
+				push_state();
+			if (draw(2))
+				push((struct news){.state = NEWS_LOST});
+		}
+		judge_state();
+		finish();
+	}
+}
+
 /* Danger: each answer is ahead of the node, so the follower reads by quorum for each write. */
 static void test_follower_lets_a_node_catch_up_with_a_busy_key(void **state)
 {
@@ -373,6 +400,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_follower_catches_up_with_its_node_and_rests),
 		cmocka_unit_test(test_follower_does_without_the_copy_that_its_node_has_lost),
+		cmocka_unit_test(test_observer_does_without_a_node_that_wavers),
 		cmocka_unit_test(test_follower_lets_a_node_catch_up_with_a_busy_key),
 	};
 

@@ -176,9 +176,33 @@ static void test_observer_says_once_that_nobody_can_tell(void **state)
 	assert_non_null(strstr(seen.reply.message, "127.0.0.1:"));
 }
 
+/* Danger: while its node repairs the key, the observer is blind although a majority answers. */
+static void test_observer_asks_a_majority_while_its_node_cannot_tell(void **state)
+{
+	struct fake_command *watch = follow(0, GRANTED("you", "9"));
+
+	world_pass(&world, 1500);
+	world_answer(&world, watch, NEWS("$4\r\nlost\r\n_\r\n_\r\n"));
+	world_settle(&world);
+	world_pass(&world, 500);
+	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), HOLDER("new", "9"));
+	world_settle(&world);
+	assert_seen(2, LOCKER_OK, "new");
+	world_answer(&world, watch, GRANTED("you", "9")); /* its copy is older */
+	world_settle(&world);
+	assert_seen(2, LOCKER_OK, "new");
+}
+
+static void refuse_quorum_reads(void)
+{
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		world.nodes[i].holder = "-NOQUORUM 1 of 3 masters answered\r\n";
+}
+
 /* Danger: it goes from node to node for ever, and its caller hears nothing. */
 static void test_observer_says_that_no_node_has_a_copy(void **state)
 {
+	refuse_quorum_reads();
 	for (size_t i = 0; i < (size_t)2 * WORLD_NODES; i++) {
 		follow(i % WORLD_NODES, NEWS("$4\r\nlost\r\n_\r\n_\r\n"));
 		assert_int_equal(seen.calls, i >= WORLD_NODES);
@@ -194,6 +218,7 @@ static void test_observer_does_not_stay_at_a_next_node_without_a_copy(void **sta
 {
 	static const char lost[] = NEWS("$4\r\nlost\r\n_\r\n_\r\n");
 
+	refuse_quorum_reads();
 	world_answer(&world, follow(0, GRANTED("you", "9")), lost);
 	world_settle(&world);
 	world_pass(&world, 1000); /* one that has had a copy gets time to learn */
@@ -232,6 +257,7 @@ static void test_observers_of_one_connection_all_say_that(void **state)
 		">5\r\n$7\r\nobserve\r\n$1\r\nj\r\n$4\r\nlost\r\n_\r\n_\r\n+OK\r\n";
 	struct locker_observer *other;
 
+	refuse_quorum_reads();
 	assert_int_equal(
 		locker_observer_new(world.client, locker_text("j"), observer_fn, NULL, &other),
 		LOCKER_OK);
@@ -395,6 +421,7 @@ int main(void)
 		WORLD(test_observer_asks_a_majority_now_and_then),
 		WORLD(test_observer_finds_a_holder_again_that_its_node_had_lost),
 		WORLD(test_observer_says_once_that_nobody_can_tell),
+		WORLD(test_observer_asks_a_majority_while_its_node_cannot_tell),
 		WORLD(test_observer_says_that_no_node_has_a_copy),
 		WORLD(test_observers_of_one_connection_all_say_that),
 		WORLD(test_observer_asks_again_after_an_answer_that_was_overtaken),
