@@ -78,7 +78,7 @@ class Scene:
 
     def find_bare_keys(self) -> set[str]:
         """The keys whose lock has no majority without the victim, just after the fault has begun."""
-        if self.trial.fault not in ("hang", "thread", "kill", "cut", "mute", "deaf", "link"):
+        if self.trial.fault not in ("hang", "thread", "kill", "cut", "mute", "deaf", "link", "flap"):
             return set()
         time.sleep(0.1)
         copies: collections.Counter[tuple[bytes, int]] = collections.Counter()
@@ -92,6 +92,15 @@ class Scene:
         self.cluster.rule(links, rule)
         time.sleep(self.trial.seconds)
         self.mend_links()
+
+    def flap(self) -> None:
+        """One link is back for moments: too short for the repairs that begin in them."""
+        dice, end = random.Random(self.trial.seed), time.monotonic() + 3 * self.trial.seconds
+        while time.monotonic() < end:
+            self.cluster.rule([self.links[0], self.links[0][::-1]], {"cut": "hold"})
+            time.sleep(self.trial.seconds / 3 * dice.uniform(0.5, 1.5))
+            self.mend_links()
+            time.sleep(dice.uniform(0.05, 0.5))
 
     def hang(self) -> None:
         self.victim.pause()
@@ -141,6 +150,7 @@ FAULTS: dict[str, Callable[[Scene], None]] = {
     "mute": lambda s: s.disturb([pair for pair in s.links if pair[0] == s.victim.id], cut="hold"),
     "deaf": lambda s: s.disturb([pair for pair in s.links if pair[1] == s.victim.id], cut="hold"),
     "link": lambda s: s.disturb([s.links[0], s.links[0][::-1]], cut="hold"),
+    "flap": Scene.flap,
     "slow": lambda s: s.disturb(s.links, delay=[SLOW_MS] * 2),
 }
 
