@@ -69,7 +69,7 @@ static void fatal(void *arg, const char *reason)
 	/* First, for the disk may hang. */
 	atomic_store_explicit(&n->ready, false, memory_order_release);
 	threads_ask_to_stop(n);
-	ports_refuse_tls(n);
+	newcomers_refuse(n);
 	durable_settle(n, clocks(n).mclk);
 	/* The file stays, and must not say that it knows all that was promised. */
 	struct members_register reg = n->state.reg;
@@ -203,10 +203,10 @@ static bool may_begin_to_drain(const struct node *n)
 static void begin_to_drain(struct node *n)
 {
 	log_debug("draining");
-	n->draining = true;
 	/* Who is through comes to his shard before it hears of the end. */
-	newcomers_stop(n);
+	newcomers_refuse(n);
 	newcomers_serve(n);
+	n->draining = true;
 	n->drain_until = clocks(n).mclk + drain_ms(n) * MS;
 	control_tell_all(n, MAIL_DRAIN, NULL, 0);
 }
@@ -320,7 +320,7 @@ int node_run(struct node *n)
 	mailbox_publish(n->mail, node_wake, n);
 	while (!n->done)
 		turn(n);
-	newcomers_stop(n);
+	newcomers_refuse(n);
 	uint64_t end_by = clocks(n).mclk + STOP_MS * MS;
 	atomic_store_explicit(&n->ready, false, memory_order_release);
 	if (threads_stop(n, end_by) != 0) {
@@ -340,6 +340,7 @@ int node_finish(struct node *n)
 	durable_good_order(n, left_ms);
 	state_writer_stop(&n->writer);
 	state_file_close(&n->file);
+	newcomers_stop(n); /* last, for the certificates may hang */
 	log_info("stopped");
 	return n->failed_running ? -ECANCELED : 0;
 }

@@ -470,12 +470,17 @@ bool door_next(struct door *d, struct door_arrival *ret)
 	return true;
 }
 
+void door_ask_to_stop(struct door *d)
+{
+	atomic_store_explicit(&d->stop, true, memory_order_release);
+	rouse(d);
+}
+
 void door_stop(struct door *d)
 {
 	if (!d->runs)
 		return;
-	atomic_store_explicit(&d->stop, true, memory_order_release);
-	rouse(d);
+	door_ask_to_stop(d);
 	(void)pthread_join(d->thread, NULL);
 	d->runs = false;
 }

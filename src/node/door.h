@@ -48,7 +48,9 @@ struct door_arrival {
 
 /* 0; or -errno, with a whole sentence in @why. The ports stay the caller's. */
 int door_new(const struct door_config *cfg, struct door **ret, char *why, size_t why_bytes);
-/* End the thread and what is unfinished, at once. door_next() still gives who was through. */
+/* The thread is to end, with what is unfinished. door_next() still gives who was through. */
+void door_ask_to_stop(struct door *d);
+/* The same, and wait for it: that lasts for as long as a file of the certificates hangs. */
 void door_stop(struct door *d);
 /* NULL is fine. */
 void door_free(struct door *d);

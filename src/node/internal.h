@@ -275,11 +275,11 @@ void control_tell_all(struct node *n, uint16_t type, const void *body, size_t by
 /* Listen for clients and nodes, and note where. Waits a while for an address that the machine does
  * not have yet. 0; -EINTR: it was told to stop first; or -errno with @why. */
 int ports_open(struct node *n, char *why, size_t why_bytes);
-/* Nobody serves them any more. */
+/* Those of the shards and of the peers: nobody serves them any more. */
 void ports_close(struct node *n);
 /* Refuse new clients of a thread that has ended: ports_close() may wait for the disk. */
 void ports_refuse(const struct shard_thread *t);
-/* Refuse new clients by TLS, without waiting for the door: its files may hang. */
+/* The ports for TLS stay open until the door has ended: it may still use their numbers. */
 void ports_refuse_tls(const struct node *n);
 void ports_close_tls(struct node *n);
 
@@ -288,7 +288,9 @@ void ports_close_tls(struct node *n);
 int newcomers_init(struct node *n, char *why, size_t why_bytes);
 /* Hand who is through to the shards. */
 void newcomers_serve(struct node *n);
-/* Nobody is let in any more. */
+/* Refuse new clients and end the handshakes, without waiting for the door: its files may hang. */
+void newcomers_refuse(struct node *n);
+/* Wait for the door, and close its ports. */
 void newcomers_stop(struct node *n);
 
 /* ---- thread.c ---- */

@@ -1,5 +1,6 @@
 /* Clients that come by TLS: from the door, where they shake hands, to the shards in turn. */
 #include <string.h>
+#include <unistd.h>
 
 #include "node/internal.h"
 
@@ -46,15 +47,26 @@ static void hand_over(struct node *n, const struct door_arrival *a)
 void newcomers_serve(struct node *n)
 {
 	struct door_arrival a;
-	while (n->door != NULL && door_next(n->door, &a))
-		hand_over(n, &a);
+	while (n->door != NULL && door_next(n->door, &a)) {
+		if (!n->draining) {
+			hand_over(n, &a);
+			continue;
+		}
+		tls_free(a.tls);
+		(void)close(a.fd);
+	}
+}
+
+void newcomers_refuse(struct node *n)
+{
+	if (n->door != NULL)
+		door_ask_to_stop(n->door);
+	ports_refuse_tls(n);
 }
 
 void newcomers_stop(struct node *n)
 {
-	if (n->door == NULL)
-		return;
-	door_stop(n->door);
-	/* Who dials now is refused at once, and tries another node. */
+	if (n->door != NULL)
+		door_stop(n->door);
 	ports_close_tls(n);
 }

@@ -277,6 +277,5 @@ void ports_close(struct node *n)
 	for (unsigned i = 0; i < n->cfg.threads; i++)
 		for (unsigned k = 0; k < LISTEN_MAX; k++)
 			sock_close_port(&n->threads[i].listen_fds[k]);
-	ports_close_tls(n);
 	sock_close_port(&n->peer_listen_fd);
 }

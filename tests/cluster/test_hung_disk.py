@@ -245,6 +245,31 @@ class OldCopy(Disks):
         self.abstains_after(lambda node: resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (64, 64)), 1)
 
 
+@unittest.skipUnless(HAS_TLS, "built without OpenSSL")
+class HungCertificates(Disks):
+    def test_a_stop_saves_the_leases_without_them(self) -> None:
+        """Danger: it never begins to stop, is killed, and the next start waits for --max-lease."""
+        cluster = self.enterContext(Cluster(1, start=False, max_lease=120000))
+        node, tls_port = cluster[1], free_address()
+        certs = Certs(self, "--node", tls_port.split(":")[0], shared=True)
+        node.options.update(tls_listen=tls_port, tls_cert=certs("node.crt"), tls_key=certs("node.key"))
+        flag = self.hanging_flag(node, "HUNG_CERTS")
+        cluster.wait_active(nodes=[node.start()])
+        with node.client() as client:
+            self.assertIsInstance(client.cmd("LOCK", "k", "v", 100000), list)
+        flag.touch()
+        node.send_signal(signal.SIGHUP)
+        eventually(flag.read_text, "the certificate hangs")
+        node.send_signal(signal.SIGTERM)
+        eventually(lambda: "and is saved" in node.log(), "the leases are saved", timeout=10)
+        self.assertRaises(ConnectionError, Client, tls_port)
+        node.kill()
+        flag.unlink()
+        cluster.wait_active(nodes=[node.start()])
+        with node.client() as client:
+            self.assertEqual(client.cmd("READ", "k", "QUORUM"), b"v")
+
+
 class MustStop(Disks):
     def setUp(self) -> None:
         """The only master is down, and has an old copy of its file. The replica that knows that stands still."""
