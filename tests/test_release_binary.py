@@ -2,12 +2,15 @@
 """Is in the release binary what the source says, though no result depends on it? See --help."""
 import argparse
 import collections
+import hashlib
+import os
 import pathlib
 import re
 import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+RECORD = ROOT / "tests" / "release_binary.txt"
 
 HELP = """\
 Optimisation at link time removes calls that it takes for useless: those that only ask for cache
@@ -15,7 +18,10 @@ lines, for example. All tests pass without them, and the server is a fifth slowe
 lockerd, built as tools/run builds it, for the instructions themselves. Inlined functions are named by
 the debug information.
 
-Exit status: 0 all is there, 1 something is missing, 77 a program is missing.
+That build takes a minute or two, and gives the same each time. So --record notes a digest of all that
+goes into it when the check has passed, and --changed leaves the check out while that digest holds.
+
+Exit status: 0 all is there, 1 something is missing, 77 the check was left out.
 """
 
 # The function that needs it, and the innermost functions that have to be reached from there.
@@ -46,6 +52,19 @@ def make(build):
     subprocess.run(["meson", "configure", build, "-Dc_args=-g1", "-Dc_link_args=-g1"], check=True)
     subprocess.run(["ninja", "-C", build, "--quiet", "src/server/lockerd"], check=True, stdout=sys.stderr)
     return build / "src/server/lockerd"
+
+
+def digest() -> str:
+    """Of the server's sources, the build files, the tools with their flags, and this check."""
+    files = [ROOT / "meson.build", ROOT / "meson_options.txt", pathlib.Path(__file__),
+             *(file for folder in ("include", "src") for file in sorted((ROOT / folder).rglob("*"))
+               if (file.suffix in (".c", ".h") or file.name == "meson.build")
+               and file.parent.name not in ("cli", "client"))]
+    tools = subprocess.run("${CC:-cc} --version && ${CC:-cc} -dumpmachine && meson --version", shell=True,
+                           capture_output=True, check=True).stdout
+    flags = [os.environ.get(name, "").encode() for name in ("CFLAGS", "CPPFLAGS", "LDFLAGS")]
+    parts = [tools, *flags, *(file.read_bytes() for file in files)]
+    return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).hexdigest() + "\n"
 
 
 def inlined_at(binary, addresses):
@@ -91,12 +110,24 @@ def main():
     parser = argparse.ArgumentParser(description=HELP, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", nargs="?", type=pathlib.Path, default=ROOT / "build-count",
                         help="build folder, made when missing (default build-count)")
+    parser.add_argument("--changed", action="store_true", help="only if it has not passed with these sources and tools")
+    parser.add_argument("--record", action="store_true", help=f"note in tests/{RECORD.name} that it has passed")
     options = parser.parse_args()
+    inputs = digest()
+    is_recorded = RECORD.exists() and RECORD.read_text(encoding="ascii") == inputs
+    if options.changed and is_recorded:
+        print("test_release_binary: left out, for it has passed with these very sources and tools")
+        sys.exit(77)
     reaches = read(make(options.build))
     missing = [f"{place} does not reach {name}()" for place, names in NEEDED.items()
                for name in names if name not in reached(reaches, place)]
     print("\n".join(missing) or f"test_release_binary: {sum(map(len, NEEDED.values()))} found")
-    sys.exit(1 if missing else 0)
+    if missing:
+        sys.exit(1)
+    if options.record:
+        RECORD.write_text(inputs, encoding="ascii")
+    elif not is_recorded:
+        print("test_release_binary: --record makes the next run of tools/test quicker")
 
 
 if __name__ == "__main__":

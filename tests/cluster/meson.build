@@ -91,5 +91,6 @@ foreach t : [
               'LIBRARY_PROGRAMS': meson.current_build_dir(), 'EXAMPLES': examples_dir,
               'NPM_CLIENTS': meson.project_source_root() / 'build-npm',
               'ELECTION_CROWD': election_crowd.full_path(), 'LOGIN_CROWD': login_crowd.full_path(),
-              'PYTHONDONTWRITEBYTECODE': '1'})
+              # Sixty programs import the harness: it is compiled once, and not into the source tree.
+              'PYTHONDONTWRITEBYTECODE': '', 'PYTHONPYCACHEPREFIX': meson.current_build_dir() / 'pycache'})
 endforeach
