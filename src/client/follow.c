@@ -102,16 +102,12 @@ static void is_free(struct follower *f)
  * what the node before has told grows old meanwhile. */
 static void node_is_silent(struct follower *f, bool from_the_start)
 {
-	struct locker_reply trouble;
 	size_t hosts = client_count_hosts(f->client);
 	bool knows = f->state == LOCKER_OK || f->state == LOCKER_NONE;
 
 	f->node = SILENT;
 	f->silent_nodes++;
 	look_in(f, from_the_start && knows && f->silent_nodes < hosts ? PAUSE_MS : SILENCE_MS);
-	reply_usage(&trouble, LOCKER_NOTREADY, "no node has a copy to tell from");
-	if (f->silent_nodes > hosts)
-		report_trouble(f, &trouble);
 }
 
 /* ---- the values that the node has shown ---- */
@@ -272,12 +268,16 @@ static void majority_shows_holder(struct follower *f, const struct locker_reply 
 /* The node stays silent, and its time runs on. */
 static void majority_stands_in(struct follower *f, const struct locker_reply *reply)
 {
-	if (reply->outcome == LOCKER_NONE)
-		is_free(f);
-	if (reply->outcome != LOCKER_OK)
+	if (reply->outcome != LOCKER_OK && reply->outcome != LOCKER_NONE) {
+		report_trouble(f, reply);
 		return;
-	is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
+	}
+	f->in_trouble = false;
 	f->ahead = true;
+	if (reply->outcome == LOCKER_OK)
+		is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
+	else
+		is_free(f);
 }
 
 static void majority_replied(

@@ -110,12 +110,6 @@ size_t client_count_hosts(const struct locker_client *c)
 	return 3;
 }
 
-enum locker_outcome reply_usage(
-	struct locker_reply *ret, enum locker_outcome outcome, const char *why)
-{
-	return ret->outcome = outcome;
-}
-
 static size_t whole_value(const uint8_t *value, size_t bytes)
 {
 	return bytes;

@@ -199,18 +199,34 @@ static void refuse_quorum_reads(void)
 		world.nodes[i].holder = "-NOQUORUM 1 of 3 masters answered\r\n";
 }
 
-/* Danger: it goes from node to node for ever, and its caller hears nothing. */
-static void test_observer_says_that_no_node_has_a_copy(void **state)
+static void go_round_without_copies(void)
 {
-	refuse_quorum_reads();
 	for (size_t i = 0; i < (size_t)2 * WORLD_NODES; i++) {
 		follow(i % WORLD_NODES, NEWS("$4\r\nlost\r\n_\r\n_\r\n"));
-		assert_int_equal(seen.calls, i >= WORLD_NODES);
-		world_pass(&world, 5000);
+		world_pass(&world, 2000);
+		world_settle(&world);
+		world_settle(&world);
+		world_pass(&world, 3000);
 	}
-	assert_seen(1, LOCKER_NOTREADY, "");
+}
+
+/* Danger: it goes from node to node for ever, and its caller hears nothing. */
+static void test_observer_says_that_neither_nodes_nor_majority_can_tell(void **state)
+{
+	refuse_quorum_reads();
+	go_round_without_copies();
+	assert_seen(1, LOCKER_NOQUORUM, "");
 	follow(0, GRANTED("you", "9"));
 	assert_seen(2, LOCKER_OK, "you");
+}
+
+/* Danger: its last word is that nobody can tell, although a majority does each time. */
+static void test_observer_needs_no_copy_beside_a_majority(void **state)
+{
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		world.nodes[i].holder = HOLDER("you", "9");
+	go_round_without_copies();
+	assert_seen(1, LOCKER_OK, "you");
 }
 
 /* The next node may be no member. Danger: the holder of before is shown for five seconds more. */
@@ -276,7 +292,7 @@ static void test_observers_of_one_connection_all_say_that(void **state)
 		world_pass(&world, 4800);
 	}
 	world_settle(&world);
-	assert_seen(2, LOCKER_NOTREADY, "");
+	assert_seen(2, LOCKER_NOQUORUM, "");
 	locker_observer_free(other);
 }
 
@@ -422,7 +438,8 @@ int main(void)
 		WORLD(test_observer_finds_a_holder_again_that_its_node_had_lost),
 		WORLD(test_observer_says_once_that_nobody_can_tell),
 		WORLD(test_observer_asks_a_majority_while_its_node_cannot_tell),
-		WORLD(test_observer_says_that_no_node_has_a_copy),
+		WORLD(test_observer_says_that_neither_nodes_nor_majority_can_tell),
+		WORLD(test_observer_needs_no_copy_beside_a_majority),
 		WORLD(test_observers_of_one_connection_all_say_that),
 		WORLD(test_observer_asks_again_after_an_answer_that_was_overtaken),
 		WORLD(test_observer_counts_a_node_without_a_copy_once),
