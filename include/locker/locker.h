@@ -480,7 +480,8 @@ struct locker_observer;
  * LOCKER_OK: value and token; LOCKER_NONE: nobody. All others: it cannot be found out at the
  * moment, and the message says why; the observer goes on, and calls again when the holder is
  * another one. Of changes that follow one another quickly the last is reported. Tokens only grow.
- * An update may be reported before it has succeeded, and then the value before it once more.
+ * An update may be reported while it is under way. The value before it may then be reported again:
+ * for good if the update fails, else until a node or a majority shows the update once more.
  */
 typedef void (*locker_observer_fn)(
 	void *context, struct locker_observer *observer, const struct locker_reply *reply);

@@ -74,6 +74,23 @@ class ManyLocks(TestCase):
                       "out of date for an observer", "out of date for a follower"):
             self.assertRegex(str(violations), words)
 
+    def test_the_judges_excuse_an_undone_update_only_for_a_moment(self) -> None:
+        def undo_late(scene: Scene) -> None:
+            with scene.victim.client() as client:
+                def take_over() -> bytes | None:
+                    value = client.cmd("READ", "publishes-0", "QUORUM")
+                    if not isinstance(value, bytes) or b"/" not in value:
+                        return None
+                    taken = client.cmd("SET", "publishes-0", value + b"!", "IFEQ", value, "PX", 20000) == b"OK"
+                    return value + b"!" if taken else None
+
+                value = eventually(take_over, "an update that its holder writes over no more")
+                time.sleep(2)
+                self.assertIsInstance(client.cmd("UPDATE", "publishes-0", value, value.split(b"/")[1]), list)
+
+        _, violations = run(Trial("undo", keys=1, ttl_ms=1000, habits=("publishes",)), undo_late)
+        self.assertInTime("late: publishes-0 went back for an observer" in str(violations), violations)
+
     def test_the_judges_see_a_token_go_back(self) -> None:
         def forget_all(scene: Scene) -> None:
             for node in scene.cluster.nodes:

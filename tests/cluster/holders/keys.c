@@ -44,7 +44,6 @@ void begin_turn(struct actor *a, uint64_t token)
 	trial.grants++;
 	k->last = a;
 	k->state = (struct state){.token = token, .is_held = true};
-	k->settling = (struct settling){0};
 	k->unused_since_ms = 0;
 	a->holds = true;
 	a->end_ms = now_ms() + random() % HOLD_MAX_MS;
@@ -64,25 +63,6 @@ void lose_turn(struct actor *a, enum locker_outcome reason)
 {
 	report("late", a->key, "was lost: ", locker_outcome_word(reason));
 	end_turn(a);
-}
-
-void note_update(struct actor *a)
-{
-	if (a->key->last != a)
-		return;
-	a->key->state.updates = a->updates;
-	a->key->settling.last_ms = now_ms();
-}
-
-void settle_updates(struct key *k, int64_t at_ms)
-{
-	struct settling *s = &k->settling;
-
-	if (at_ms - s->next_ms <= UNDO_MS)
-		return;
-	s->settled = s->next;
-	s->next = k->state.updates;
-	s->next_ms = s->last_ms;
 }
 
 void judge_unused(struct key *k, int64_t at_ms)

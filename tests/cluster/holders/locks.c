@@ -26,8 +26,10 @@ static void on_updated(void *context, const struct locker_reply *reply)
 	struct actor *h = context;
 
 	h->has_asked = false;
-	if (reply->outcome == LOCKER_OK)
-		note_update(h);
+	if (reply->outcome != LOCKER_OK || h->key->last != h)
+		return;
+	h->key->state.updates = h->updates;
+	trial.succeeded_ms[h->updates % UPDATES_KEPT] = now_ms();
 }
 
 static void on_acquired(void *context, const struct locker_reply *reply)
@@ -57,10 +59,11 @@ static enum locker_outcome acquire(struct actor *h)
 static enum locker_outcome update(struct actor *h)
 {
 	static long serial;
-	char value[24];
+	char value[48];
 
 	h->updates = ++serial;
-	(void)snprintf(value, sizeof value, "%ld", h->updates);
+	trial.succeeded_ms[h->updates % UPDATES_KEPT] = 0;
+	(void)snprintf(value, sizeof value, "%ld/%ld", h->updates, h->key->state.updates);
 	h->next_ms = now_ms() + random() % trial.ttl_ms;
 	return locker_update_async(h->lock, locker_text(value), on_updated, h);
 }

@@ -75,10 +75,8 @@ static void run(void)
 			actors[i].role->step(&actors[i], at_ms);
 		for (int i = 0; i < CLIENTS; i++)
 			locker_process(clients[i]);
-		for (int i = 0; i < trial.keys; i++) {
-			settle_updates(&keys[i], at_ms);
+		for (int i = 0; i < trial.keys; i++)
 			judge_unused(&keys[i], at_ms);
-		}
 	}
 }
 

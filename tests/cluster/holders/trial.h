@@ -10,9 +10,9 @@ enum {
 	 * then for this long, until the waiter has left that node. */
 	FAILOVER_MS = 3000,
 	/* A node shows an update before it is decided, and a write-back may undo it there
-	 * (protocol.md 4). That write-back is sent before the update succeeds, and lives so long.
-	 */
+	 * (protocol.md 4). That is sent before the update succeeds, and lives so long. */
 	UNDO_MS = 1000,
+	UPDATES_KEPT = 1 << 16,
 };
 
 struct habit {
@@ -29,15 +29,8 @@ struct habit {
 struct state {
 	uint64_t token; /* of the last grant */
 	long updates;   /* the number in its value; 0 before the first update */
+	long base;      /* of a watcher: the number that this update was to replace */
 	bool is_held;
-};
-
-/* Numbers of updates that have succeeded under the last grant. */
-struct settling {
-	long settled; /* more than UNDO_MS ago */
-	long next;    /* at next_ms */
-	int64_t next_ms;
-	int64_t last_ms; /* of the last update */
 };
 
 struct key {
@@ -45,7 +38,6 @@ struct key {
 	const struct habit *habit;
 	struct actor *last; /* has got the last grant */
 	struct state state;
-	struct settling settling;
 	int64_t unused_since_ms; /* 0: it is held, or that was reported */
 };
 
@@ -80,6 +72,7 @@ extern const struct role role_follower; /* an election that only observes */
 extern struct trial {
 	int64_t ttl_ms;
 	int keys, grants;
+	int64_t succeeded_ms[UPDATES_KEPT]; /* by the number of an update; 0: it has not */
 } trial;
 
 int64_t now_ms(void);
@@ -89,6 +82,4 @@ void report(const char *kind, const struct key *k, const char *what, const char 
 void begin_turn(struct actor *a, uint64_t token);
 void end_turn(struct actor *a);
 void lose_turn(struct actor *a, enum locker_outcome reason);
-void note_update(struct actor *a);
-void settle_updates(struct key *k, int64_t at_ms);
 void judge_unused(struct key *k, int64_t at_ms);

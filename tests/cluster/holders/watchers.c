@@ -1,5 +1,4 @@
-/* Observers and followers. Neither may go back behind a settled update or to an earlier grant, nor
- * stay behind the key's true state. */
+/* Observers and followers. Neither may go back, nor stay behind the key's true state. */
 #include <stdlib.h>
 
 #include "trial.h"
@@ -16,9 +15,16 @@ static bool is_before(const struct state *a, const struct state *b)
 	return a->token < b->token || (a->token == b->token && a->updates < b->updates);
 }
 
-static bool may_be_write_back(const struct actor *w, const struct state *seen)
+/* One update may be undone. How soon a watcher hears of that depends on the machine. */
+static const char *judge_step_back(const struct actor *w, const struct state *to)
 {
-	return seen->token == w->seen.token && seen->updates >= w->key->settling.settled;
+	const struct state *from = &w->seen;
+
+	if (to->token != from->token || to->updates < from->base)
+		return "unsafe";
+	int64_t succeeded_ms = trial.succeeded_ms[(unsigned long)from->updates % UPDATES_KEPT];
+
+	return succeeded_ms == 0 || now_ms() - succeeded_ms <= UNDO_MS ? "excused" : "late";
 }
 
 static void see(struct actor *w, const struct locker_reply *reply)
@@ -27,12 +33,13 @@ static void see(struct actor *w, const struct locker_reply *reply)
 		w->seen.is_held = false;
 	if (reply->outcome != LOCKER_OK)
 		return;
-	const struct state seen = {
-		.token = reply->token, .updates = strtol(reply->value, NULL, 10), .is_held = true};
+	char *rest;
+	struct state seen = {
+		.token = reply->token, .updates = strtol(reply->value, &rest, 10), .is_held = true};
 
+	seen.base = *rest == '/' ? strtol(rest + 1, NULL, 10) : seen.updates;
 	if (is_before(&seen, &w->seen))
-		report(may_be_write_back(w, &seen) ? "excused" : "unsafe", w->key, "went back for ",
-			name_of(w));
+		report(judge_step_back(w, &seen), w->key, "went back for ", name_of(w));
 	w->seen = seen;
 }
 
