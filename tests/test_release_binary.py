@@ -8,6 +8,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 RECORD = ROOT / "tests" / "release_binary.txt"
@@ -18,8 +19,9 @@ lines, for example. All tests pass without them, and the server is a fifth slowe
 lockerd, built as tools/run builds it, for the instructions themselves. Inlined functions are named by
 the debug information.
 
-That build takes a minute or two, and gives the same each time. So --record notes a digest of all that
-goes into it when the check has passed, and --changed leaves the check out while that digest holds.
+That build takes a minute or two, and gives the same each time. So --record builds in a new folder, and
+if the check passes it notes a digest of the sources and of the versions of tools and libraries.
+--changed leaves the check out while that digest holds.
 
 Exit status: 0 all is there, 1 something is missing, 77 the check was left out.
 """
@@ -40,6 +42,8 @@ NEEDED = {
     # Passwords are wiped.
     "src/frontend/login.c:login_wipe": ["explicit_bzero"],
 }
+VERSIONS = """${CC:-cc} --version; ${CC:-cc} -dumpmachine; ld --version; meson --version; getconf GNU_LIBC_VERSION
+for name in liburing libxxhash openssl libmicrohttpd; do echo "$name $(pkg-config --modversion $name)"; done"""
 SOUGHT = re.compile(r"^ *([0-9a-f]+):\t(?:(prefetch\w*)|"
                     r"call\w* +[0-9a-f]+ <([^>+]*(?:prefetch|explicit_bzero)[^>+]*)>)")
 
@@ -55,13 +59,12 @@ def make(build):
 
 
 def digest() -> str:
-    """Of the server's sources, the build files, the tools with their flags, and this check."""
+    """Of the server's sources, the build files, the tools with their flags, the libraries, and this check."""
     files = [ROOT / "meson.build", ROOT / "meson_options.txt", pathlib.Path(__file__),
              *(file for folder in ("include", "src") for file in sorted((ROOT / folder).rglob("*"))
                if (file.suffix in (".c", ".h") or file.name == "meson.build")
                and file.parent.name not in ("cli", "client"))]
-    tools = subprocess.run("${CC:-cc} --version && ${CC:-cc} -dumpmachine && meson --version", shell=True,
-                           capture_output=True, check=True).stdout
+    tools = subprocess.run(VERSIONS, shell=True, capture_output=True, check=False).stdout
     flags = [os.environ.get(name, "").encode() for name in ("CFLAGS", "CPPFLAGS", "LDFLAGS")]
     parts = [tools, *flags, *(file.read_bytes() for file in files)]
     return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).hexdigest() + "\n"
@@ -118,7 +121,8 @@ def main():
     if options.changed and is_recorded:
         print("test_release_binary: left out, for it has passed with these very sources and tools")
         sys.exit(77)
-    reaches = read(make(options.build))
+    with tempfile.TemporaryDirectory() as new:  # an old folder may have another compiler
+        reaches = read(make(pathlib.Path(new) if options.record else options.build))
     missing = [f"{place} does not reach {name}()" for place, names in NEEDED.items()
                for name in names if name not in reached(reaches, place)]
     print("\n".join(missing) or f"test_release_binary: {sum(map(len, NEEDED.values()))} found")
