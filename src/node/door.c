@@ -470,6 +470,16 @@ bool door_next(struct door *d, struct door_arrival *ret)
 	return true;
 }
 
+void door_turn_away(struct door *d)
+{
+	struct door_arrival a;
+	while (door_next(d, &a)) {
+		tls_free(a.tls);
+		(void)shutdown(a.fd, SHUT_RDWR); /* as in end() */
+		(void)close(a.fd);
+	}
+}
+
 void door_ask_to_stop(struct door *d)
 {
 	atomic_store_explicit(&d->stop, true, memory_order_release);
@@ -483,18 +493,14 @@ void door_stop(struct door *d)
 	door_ask_to_stop(d);
 	(void)pthread_join(d->thread, NULL);
 	d->runs = false;
+	door_turn_away(d);
 }
 
 void door_free(struct door *d)
 {
-	struct door_arrival a;
 	if (d == NULL)
 		return;
 	door_stop(d);
-	while (door_next(d, &a)) {
-		tls_free(a.tls);
-		(void)close(a.fd);
-	}
 	certificates_free(&d->certificates);
 	if (d->epoll_fd >= 0)
 		(void)close(d->epoll_fd);

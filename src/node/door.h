@@ -50,7 +50,9 @@ struct door_arrival {
 int door_new(const struct door_config *cfg, struct door **ret, char *why, size_t why_bytes);
 /* The thread is to end, with what is unfinished. door_next() still gives who was through. */
 void door_ask_to_stop(struct door *d);
-/* The same, and wait for it: that lasts for as long as a file of the certificates hangs. */
+/* Close the connections of those who are through. */
+void door_turn_away(struct door *d);
+/* Both, and between them wait for the thread: for as long as a file of the certificates hangs. */
 void door_stop(struct door *d);
 /* NULL is fine. */
 void door_free(struct door *d);

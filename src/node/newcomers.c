@@ -1,6 +1,5 @@
 /* Clients that come by TLS: from the door, where they shake hands, to the shards in turn. */
 #include <string.h>
-#include <unistd.h>
 
 #include "node/internal.h"
 
@@ -47,14 +46,10 @@ static void hand_over(struct node *n, const struct door_arrival *a)
 void newcomers_serve(struct node *n)
 {
 	struct door_arrival a;
-	while (n->door != NULL && door_next(n->door, &a)) {
-		if (!n->draining) {
-			hand_over(n, &a);
-			continue;
-		}
-		tls_free(a.tls);
-		(void)close(a.fd);
-	}
+	if (n->door != NULL && n->draining)
+		door_turn_away(n->door);
+	while (n->door != NULL && !n->draining && door_next(n->door, &a))
+		hand_over(n, &a);
 }
 
 void newcomers_refuse(struct node *n)
