@@ -33,13 +33,14 @@
  *
  * THREADS. Every function may be called from every thread at any time, also on the same node, with
  * one exception: what is being freed must not be in use elsewhere. A node has one thread for each
- * of its `threads`, one more, and another one if it keeps a state file. They block all signals but
- * those of a crash. Several nodes may live in one process, each with its own `peer-listen`, and its
- * own `state-dir` or `id` if it keeps a state file. After fork() the child must not use a node of
- * its parent. If the parent dies, a child that has not called exec() keeps its ports and state file
- * from the next start. A thread must not be cancelled inside these functions: locker_node_stop()
- * ends their waits. A program that uses OpenSSL itself frees its nodes before exit(), which takes
- * OpenSSL from their threads.
+ * of its `threads`, one more, and another one each for a state file and for `tls-listen`. Threads
+ * that come and go read its users and, every 10 s, the secret or certificates of its links. They
+ * block all signals but those of a crash. Several nodes may live in one process, each with its own
+ * `peer-listen`, and its own `state-dir` or `id` if it keeps a state file. After fork() the child
+ * must not use a node of its parent. If the parent dies, a child that has not called exec() keeps
+ * its ports and state file from the next start. A thread must not be cancelled inside these
+ * functions: locker_node_stop() ends their waits. A program that uses OpenSSL itself frees its
+ * nodes before exit(), which takes OpenSSL from their threads.
  *
  * CALLBACKS of commands come on the threads that serve the locks: until one returns, the node
  * answers nobody else who asks for the same part of the keys, other nodes included, and it may miss

@@ -340,7 +340,10 @@ int node_finish(struct node *n)
 	durable_good_order(n, left_ms);
 	state_writer_stop(&n->writer);
 	state_file_close(&n->file);
-	newcomers_stop(n); /* last, for the certificates may hang */
+	/* Last, for their files may hang. */
+	newcomers_stop(n);
+	errand_await(&n->peer_tls.looking);
+	errand_await(&n->users.reading);
 	log_info("stopped");
 	return n->failed_running ? -ECANCELED : 0;
 }

@@ -8,6 +8,7 @@
 #include "io/io.h"
 #include "node/config.h"
 #include "node/door.h"
+#include "node/errand.h"
 #include "transport/handshake.h"
 #include "membership/members.h"
 #include "node/node.h"
@@ -110,15 +111,23 @@ struct users {
 		uint64_t tag;
 		unsigned shard;
 	} askers[ACL_ASKERS_MAX];
+	struct errand reading;
+	struct acl *next; /* what that has read; NULL: why not is in `why` */
+	char why[384];
 };
 
 /* peer_tls.c */
 struct peer_tls {
 	struct tls_context *context; /* NULL: links are plain */
-	struct tls_files files;
 	struct tls_expiry own, ca;
 	_Atomic bool wanted; /* any thread: read the files again */
 	uint64_t said_at;    /* mclk; the last warning of `allow` */
+	struct errand looking;
+	/* Of that errand, while it runs. */
+	struct tls_files files;
+	struct clocks now;
+	bool asked;
+	struct tls_context *next; /* NULL: nothing new */
 };
 
 struct node {
@@ -293,10 +302,12 @@ void newcomers_refuse(struct node *n);
 /* Wait for the door, and close its ports. */
 void newcomers_stop(struct node *n);
 
-/* ---- thread.c ---- */
+/* ---- thread_mark.c ---- */
 /* The calling thread is one of a node: it logs where that does, and must not wait for one. */
 void thread_enter(const struct node *n);
 bool thread_is_ours(void);
+
+/* ---- thread.c ---- */
 /* Start all shard threads and wait until each is ready. 0, or -errno with @why. */
 int threads_start(struct node *n, char *why, size_t why_bytes);
 /* Let them run. */

@@ -1,8 +1,8 @@
 # What an installed library exports is compiled into it; the rest comes out of the rooms' archives.
 option_sources = files('config.c', 'config_table.c', 'config_peers.c', 'config_tls.c', 'options.c', 'values.c')
 node_lib = static_library('node', option_sources, 'certificates.c', 'config_state.c', 'configuration.c', 'control.c', 'door.c', 'door_priority.c', 'durable.c',
-    'health.c', 'kept.c', 'lease_file.c', 'limits.c', 'mail.c', 'newcomers.c', 'node.c',
-    'peer_tls.c', 'ports.c', 'replaced.c', 'restart.c', 'state_file.c', 'state_writer.c', 'thread.c', 'tls_files.c', 'users.c', 'version.c', 'voting.c',
+    'errand.c', 'health.c', 'kept.c', 'lease_file.c', 'limits.c', 'mail.c', 'newcomers.c', 'node.c',
+    'peer_tls.c', 'ports.c', 'replaced.c', 'restart.c', 'state_file.c', 'state_writer.c', 'thread.c', 'thread_mark.c', 'tls_files.c', 'users.c', 'version.c', 'voting.c',
     c_args: ['-DLOCKER_VERSION="@0@"'.format(meson.project_version())],
     include_directories: inc, dependencies: [transport_dep, shard_dep, membership_dep, tls_dep, threads])
 # For the fuzzer of options, which needs no more of a node.

@@ -42,12 +42,42 @@ static bool load(void *arg, const struct clocks *now, char *why)
 		tls_context_unref(next);
 		return false;
 	}
-	tls_context_unref(p->context);
-	p->context = next;
-	note_dates(n);
-	if (n->peering != NULL)
-		peer_tls_use(n);
+	p->next = next;
 	return true;
+}
+
+static void take_next(struct node *n)
+{
+	struct peer_tls *p = &n->peer_tls;
+	tls_context_unref(p->context);
+	p->context = p->next;
+	p->next = NULL;
+	note_dates(n);
+}
+
+/* The errand. */
+static void look(struct node *n)
+{
+	struct peer_tls *p = &n->peer_tls;
+	(void)tls_files_look(&p->files, &p->now, p->asked);
+	atomic_store_explicit(&n->tls_counts.peer_reload_errors,
+		atomic_load_explicit(&p->files.errors, memory_order_relaxed), memory_order_relaxed);
+}
+
+static void serve_files(struct node *n, const struct clocks *now)
+{
+	struct peer_tls *p = &n->peer_tls;
+	if (errand_has_ended(&p->looking, now->mclk) && p->next != NULL) {
+		take_next(n);
+		peer_tls_use(n);
+		tls_files_log_read(&p->files);
+	}
+	if (p->looking.busy)
+		return;
+	p->asked = atomic_exchange_explicit(&p->wanted, false, memory_order_acquire);
+	p->now = *now;
+	if (p->asked || tls_files_wait_ns(&p->files, now) == 0)
+		errand_begin(&p->looking, now->mclk);
 }
 
 int peer_tls_init(struct node *n, char *why, size_t why_bytes)
@@ -63,13 +93,18 @@ int peer_tls_init(struct node *n, char *why, size_t why_bytes)
 			c->peer_key, c->peer_cacert},
 		.load = load,
 		.arg = n};
-	if (tls_files_begin(&n->peer_tls.files, &now, reason))
-		return 0;
-	return option_refuse(why, why_bytes, "%s", reason);
+	n->peer_tls.looking =
+		(struct errand){.node = n, .run = look, .path = n->peer_tls.files.paths[0]};
+	if (!tls_files_begin(&n->peer_tls.files, &now, reason))
+		return option_refuse(why, why_bytes, "%s", reason);
+	take_next(n);
+	return 0;
 }
 
 void peer_tls_free(struct node *n)
 {
+	errand_await(&n->peer_tls.looking);
+	tls_context_unref(n->peer_tls.next);
 	tls_context_unref(n->peer_tls.context);
 }
 
@@ -83,10 +118,7 @@ void peer_tls_serve(struct node *n, const struct clocks *now)
 	struct peer_tls *p = &n->peer_tls;
 	if (p->context == NULL)
 		return;
-	tls_files_serve(
-		&p->files, now, atomic_exchange_explicit(&p->wanted, false, memory_order_acquire));
-	atomic_store_explicit(&n->tls_counts.peer_reload_errors,
-		atomic_load_explicit(&p->files.errors, memory_order_relaxed), memory_order_relaxed);
+	serve_files(n, now);
 	tls_expiry_serve(&p->own, now);
 	tls_expiry_serve(&p->ca, now);
 	bool due = p->said_at == 0 || now->mclk - p->said_at >= SAY_ALLOW_S * SEC;

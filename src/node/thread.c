@@ -27,18 +27,6 @@ enum {
 
 /* The handler's self is the shard's, so its one function of ours finds the thread here. */
 static _Thread_local struct shard_thread *this_thread;
-static _Thread_local bool ours;
-
-void thread_enter(const struct node *n)
-{
-	ours = true;
-	log_divert(n->log);
-}
-
-bool thread_is_ours(void)
-{
-	return ours;
-}
 
 /* A page fault at a time would cost a growing table a fifth more, and huge pages, 2 MB of zeroes at
  * a time, stop all clients for milliseconds on some virtual machines. So pages are had a little

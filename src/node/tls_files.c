@@ -69,29 +69,40 @@ static void refused(struct tls_files *f, const struct clocks *now, bool asked, c
 		"%s; %s stays in force", why, f->stays != NULL ? f->stays : "what was read before");
 }
 
-void tls_files_serve(struct tls_files *f, const struct clocks *now, bool asked)
+bool tls_files_look(struct tls_files *f, const struct clocks *now, bool asked)
 {
 	uint8_t digest[SHA256_BYTES];
 	char why[TLS_WHY_BYTES] = "";
 	if (!asked && tls_files_wait_ns(f, now) > 0)
-		return;
+		return false;
 	f->looked_at = now->mclk;
 	digest_of(f, digest);
-	bool same = memcmp(digest, f->digest, sizeof digest) == 0;
-	if (same && f->wrong_at == 0 && !asked)
-		return;
-	if (!same) {
+	f->unchanged = memcmp(digest, f->digest, sizeof digest) == 0;
+	if (f->unchanged && f->wrong_at == 0 && !asked)
+		return false;
+	if (!f->unchanged) {
 		f->wrong_at = 0;
 		f->wrong_said = false;
 	}
 	memcpy(f->digest, digest, sizeof digest);
 	if (!f->load(f->arg, now, why)) {
 		refused(f, now, asked, why);
-		return;
+		return false;
 	}
 	f->wrong_at = 0;
 	f->wrong_said = false;
-	log_info("%s read again%s", f->paths[0], same ? ", unchanged" : "");
+	return true;
+}
+
+void tls_files_log_read(const struct tls_files *f)
+{
+	log_info("%s read again%s", f->paths[0], f->unchanged ? ", unchanged" : "");
+}
+
+void tls_files_serve(struct tls_files *f, const struct clocks *now, bool asked)
+{
+	if (tls_files_look(f, now, asked))
+		tls_files_log_read(f);
 }
 
 uint64_t tls_files_wait_ns(const struct tls_files *f, const struct clocks *now)

@@ -4,7 +4,7 @@
  * is looked at, through symbolic links: Kubernetes changes a link. What is new is built aside and
  * replaces the old one when it is whole; until then the old one stays in force. While files arrive
  * one after the other they do not go together: that is an error once it has lasted for 30 s.
- * Owner: one thread. */
+ * Owner: one thread at a time. */
 #pragma once
 
 #include <stdatomic.h>
@@ -30,6 +30,7 @@ struct tls_files {
 	uint64_t looked_at;           /* mclk */
 	uint64_t wrong_at; /* mclk; load() refuses what is there since then; 0: it does not */
 	bool wrong_said;
+	bool unchanged; /* at the last look */
 };
 
 /* Read them for the first time. False: as load() says. */
@@ -37,6 +38,9 @@ bool tls_files_begin(struct tls_files *f, const struct clocks *now, char *why);
 /* Look at them if it is time to. @asked: somebody wants them read now, and hears at once what is
  * wrong. */
 void tls_files_serve(struct tls_files *f, const struct clocks *now, bool asked);
+/* Its two halves, for an owner that uses what load() has built only later. True: load() has. */
+bool tls_files_look(struct tls_files *f, const struct clocks *now, bool asked);
+void tls_files_log_read(const struct tls_files *f);
 /* Until it is time to. */
 uint64_t tls_files_wait_ns(const struct tls_files *f, const struct clocks *now);
 

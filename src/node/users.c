@@ -33,15 +33,30 @@ static void log_loaded(const struct node *n, const char *closed)
 	warn_of_certificates(n);
 }
 
+/* The errand: all of the file, or nothing. */
+static void read_again(struct node *n)
+{
+	struct users *u = &n->users;
+	struct acl *acl;
+	struct stat st;
+	if (stat(n->cfg.acl_file, &st) == 0 && S_ISFIFO(st.st_mode)) /* it may block for ever */
+		(void)snprintf(u->why, sizeof u->why, "%.256s is no regular file", n->cfg.acl_file);
+	else if (acl_read(n->cfg.acl_file, &acl, u->why, sizeof u->why) == 0)
+		u->next = acl;
+}
+
 int users_init(struct node *n, char *why, size_t why_bytes)
 {
 	if (n->cfg.acl_file[0] == '\0')
 		return 0;
+	n->users.reading = (struct errand){.node = n, .run = read_again, .path = n->cfg.acl_file};
 	return acl_read(n->cfg.acl_file, &n->users.acl, why, why_bytes);
 }
 
 void users_free(struct node *n)
 {
+	errand_await(&n->users.reading);
+	acl_free(n->users.next);
 	acl_free(n->users.acl);
 	acl_free(n->users.old);
 }
@@ -148,26 +163,20 @@ static void answer_first(struct node *n, unsigned count, const char *error)
 	memmove(u->askers, &u->askers[count], u->n_askers * sizeof u->askers[0]);
 }
 
-/* All of the file, or nothing. */
-static void load(struct node *n)
+static void take_next(struct node *n)
 {
 	struct users *u = &n->users;
-	struct acl *acl;
-	char why[384] = "";
-	struct stat st;
-	if (stat(n->cfg.acl_file, &st) == 0 && S_ISFIFO(st.st_mode)) /* it may block for ever */
-		(void)snprintf(why, sizeof why, "%.256s is no regular file", n->cfg.acl_file);
-	if (why[0] != '\0' || acl_read(n->cfg.acl_file, &acl, why, sizeof why) != 0) {
-		log_error("%s; the users stay as they were", why);
-		answer_first(n, u->n_askers, why);
+	if (u->next == NULL) {
+		log_error("%s; the users stay as they were", u->why);
+		answer_first(n, u->n_answered_next, u->why);
 		return;
 	}
 	u->old = u->acl;
-	u->acl = acl;
+	u->acl = u->next;
+	u->next = NULL;
 	u->left = n->cfg.threads;
 	u->closed = 0;
-	u->n_answered_next = u->n_askers;
-	control_tell_all(n, MAIL_ACL, &acl, sizeof(struct acl *));
+	control_tell_all(n, MAIL_ACL, &u->acl, sizeof(struct acl *));
 }
 
 static void done(struct node *n, uint32_t closed)
@@ -192,10 +201,19 @@ void users_serve(struct node *n, const struct clocks *now)
 	if (n->cfg.acl_file[0] != '\0' && u->said_at == 0)
 		log_loaded(n, "");
 	warn(n, now);
-	if (u->left > 0 || !atomic_exchange_explicit(&u->wanted, false, memory_order_acquire))
+	if (errand_has_ended(&u->reading, now->mclk))
+		take_next(n);
+	if (errand_hangs(&u->reading, now->mclk)) {
+		answer_first(n, u->n_askers,
+			"the file of users does not answer: does its mount hang? The users stay as "
+			"they were until it does, or the node restarts");
+		u->n_answered_next = 0;
+	}
+	if (u->reading.busy || u->left > 0 || n->cfg.acl_file[0] == '\0' ||
+		!atomic_exchange_explicit(&u->wanted, false, memory_order_acquire))
 		return;
-	if (n->cfg.acl_file[0] != '\0')
-		load(n);
+	u->n_answered_next = u->n_askers;
+	errand_begin(&u->reading, now->mclk);
 }
 
 bool users_mail(struct node *n, unsigned from, uint16_t type, const void *body, size_t bytes)

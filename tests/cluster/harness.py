@@ -365,9 +365,12 @@ class Node:
 
         def stands():
             for task in os.listdir(tasks):
-                with open(f"{tasks}/{task}/stat", encoding="ascii", errors="replace") as stat:
-                    if stat.read().rsplit(")", 1)[1].split()[0] not in "Tt":
-                        return False
+                try:
+                    with open(f"{tasks}/{task}/stat", encoding="ascii", errors="replace") as stat:
+                        if stat.read().rsplit(")", 1)[1].split()[0] not in "Tt":
+                            return False
+                except (FileNotFoundError, ProcessLookupError):  # an errand has just ended
+                    return False
             return True
         eventually(stands, f"node {self.id} stands still", pause=0.001)
 

@@ -1,8 +1,11 @@
 /* For LD_PRELOAD: fsync() hangs while the file exists that HUNG_DISK names, and open() of a
- * certificate while that of HUNG_CERTS does. Each writes "hangs" into its file first. */
+ * certificate or of users while that of HUNG_CERTS does. Each writes "hangs" into its file first.
+ */
 #undef _FORTIFY_SOURCE /* it has an open() of its own */
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -39,4 +42,14 @@ __attribute__((visibility("default"))) int open(const char *file, int oflag, ...
 	if (strstr(file, ".crt"))
 		hang("HUNG_CERTS");
 	return openat(AT_FDCWD, file, oflag, mode);
+}
+
+__attribute__((visibility("default"))) FILE *fopen(const char *filename, const char *modes)
+{
+	FILE *(*next)(const char *, const char *);
+
+	*(void **)&next = dlsym(RTLD_NEXT, "fopen64");
+	if (strstr(filename, ".acl"))
+		hang("HUNG_CERTS");
+	return next(filename, modes);
 }

@@ -8,7 +8,8 @@ endforeach
 library_programs += executable('holders',
     files('holders/elections.c', 'holders/keys.c', 'holders/locks.c', 'holders/main.c', 'holders/watchers.c'),
     dependencies: [liblocker_dep])
-library_programs += shared_module('hung_disk', 'hung_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])
+library_programs += shared_module('hung_disk', 'hung_disk.c', name_prefix: '', dependencies: dependency('dl'),
+    override_options: ['b_sanitize=none'])
 # Somebody else's client; without it its tests are skipped.
 hiredis = dependency('hiredis', required: false)
 if hiredis.found()

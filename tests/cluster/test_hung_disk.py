@@ -5,7 +5,7 @@ import resource
 import signal
 import time
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from certs import Certs
@@ -247,27 +247,67 @@ class OldCopy(Disks):
 
 @unittest.skipUnless(HAS_TLS, "built without OpenSSL")
 class HungCertificates(Disks):
-    def test_a_stop_saves_the_leases_without_them(self) -> None:
-        """Danger: it never begins to stop, is killed, and the next start waits for --max-lease."""
-        cluster = self.enterContext(Cluster(1, start=False, max_lease=120000))
-        node, tls_port = cluster[1], free_address()
-        certs = Certs(self, "--node", tls_port.split(":")[0], shared=True)
-        node.options.update(tls_listen=tls_port, tls_cert=certs("node.crt"), tls_key=certs("node.key"))
-        flag = self.hanging_flag(node, "HUNG_CERTS")
-        cluster.wait_active(nodes=[node.start()])
-        with node.client() as client:
+    def hang_after_a_lock(self, options: Callable[[Certs], Mapping[str, str | None]]) -> None:
+        self.cluster = self.enterContext(Cluster(1, start=False, max_lease=120000))
+        self.node = self.cluster[1]
+        self.node.options.update(options(Certs(self, "--peer", "test", shared=True)))
+        self.flag = self.hanging_flag(self.node, "HUNG_CERTS")
+        self.cluster.wait_active(nodes=[self.node.start()])
+        with self.node.client() as client:
             self.assertIsInstance(client.cmd("LOCK", "k", "v", 100000), list)
-        flag.touch()
-        node.send_signal(signal.SIGHUP)
-        eventually(flag.read_text, "the certificate hangs")
-        node.send_signal(signal.SIGTERM)
-        eventually(lambda: "and is saved" in node.log(), "the leases are saved", timeout=10)
-        self.assertRaises(ConnectionError, Client, tls_port)
-        node.kill()
-        flag.unlink()
-        cluster.wait_active(nodes=[node.start()])
-        with node.client() as client:
+        self.hang()
+
+    def hang(self) -> None:
+        self.flag.touch()
+        self.node.send_signal(signal.SIGHUP)
+        eventually(self.flag.read_text, "the file hangs")
+
+    def saves_at_a_stop(self) -> None:
+        """Danger: it never begins to stop, is killed, and the next start waits for --max-lease."""
+        self.node.send_signal(signal.SIGTERM)
+        eventually(lambda: "and is saved" in self.node.log(), "the leases are saved", timeout=10)
+
+    def has_the_lock_after_a_kill(self) -> None:
+        self.node.kill()
+        self.flag.unlink()
+        self.cluster.wait_active(nodes=[self.node.start()])
+        with self.node.client() as client:
             self.assertEqual(client.cmd("READ", "k", "QUORUM"), b"v")
+
+    def test_of_the_port_for_clients(self) -> None:
+        port = free_address()
+        self.hang_after_a_lock(lambda certs: {"tls_listen": port, "tls_cert": certs("node.crt"),
+                                              "tls_key": certs("node.key")})
+        self.saves_at_a_stop()
+        self.assertRaises(ConnectionError, Client, port)
+        self.has_the_lock_after_a_kill()
+
+    def test_of_the_links(self) -> None:
+        """Danger: the control thread hangs. If all nodes share the mount, none grants a lock a minute later."""
+        self.hang_after_a_lock(lambda certs: {"peer_cert": certs("test.locker.crt"), "peer_cacert": certs("ca.crt"),
+                                              "peer_key": certs("test.locker.key"), "cluster_secret": None})
+        eventually(lambda: "does its mount hang?" in self.node.log(), "the log says so")
+        self.saves_at_a_stop()
+        self.flag.unlink()
+        self.assertEqual(self.node.wait_exit(), 0)
+
+    def test_of_the_users(self) -> None:
+        """Danger: ACL LOAD is never answered, and nobody learns that a revoked user stays."""
+        def write_users(_: Certs) -> dict[str, str]:
+            path = Path(self.node.log_path + ".acl")
+            path.write_text("user default on nopass ~* +@all\n")
+            return {"acl_file": str(path)}
+
+        self.hang_after_a_lock(write_users)
+        with self.node.client() as client:
+            self.assertIn("does its mount hang?", str(client.cmd("ACL", "LOAD")))
+            Path(self.node.options["acl_file"]).write_text("user default on nopass ~* +@all\nuser new off\n")
+            self.flag.unlink()
+            eventually(lambda: client.cmd("ACL", "LOAD") == b"OK", "the mount answers again")
+            self.assertIn("user new", str(client.cmd("ACL", "LIST")))
+        self.hang()
+        self.saves_at_a_stop()
+        self.has_the_lock_after_a_kill()
 
 
 class MustStop(Disks):
