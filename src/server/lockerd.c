@@ -117,5 +117,8 @@ int main(int argc, char **argv)
 	(void)pthread_join(signals, NULL);
 	http_stop(http);
 	(void)locker_node_free(node);
+	/* exit() may wait for the stream that is being read. */
+	if (reload_hangs())
+		_exit(status);
 	return status;
 }

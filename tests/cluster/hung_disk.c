@@ -1,6 +1,6 @@
 /* For LD_PRELOAD: fsync() hangs while the file exists that HUNG_DISK names, and open() of a
- * certificate or of users while that of HUNG_CERTS does. Each writes "hangs" into its file first.
- */
+ * certificate, of users or of options while that of HUNG_CERTS does. Each writes "hangs" into its
+ * file first. */
 #undef _FORTIFY_SOURCE /* it has an open() of its own */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -49,7 +49,7 @@ __attribute__((visibility("default"))) FILE *fopen(const char *filename, const c
 	FILE *(*next)(const char *, const char *);
 
 	*(void **)&next = dlsym(RTLD_NEXT, "fopen64");
-	if (strstr(filename, ".acl"))
+	if (strstr(filename, ".acl") || strstr(filename, ".conf"))
 		hang("HUNG_CERTS");
 	return next(filename, modes);
 }

@@ -310,6 +310,40 @@ class HungCertificates(Disks):
         self.has_the_lock_after_a_kill()
 
 
+class HungOptions(Disks):
+    def setUp(self) -> None:
+        super().setUp()
+        self.node = self.enterContext(Cluster(1, start=False))[1]
+        self.options, self.users = Path(self.node.log_path + ".conf"), Path(self.node.log_path + ".users")
+        self.options.write_text("max-clients 50\n")
+        self.users.write_text("user default on nopass ~* +@all\n")
+        self.flag = self.hanging_flag(self.node, "HUNG_CERTS")
+        self.node.start(config=str(self.options), acl_file=str(self.users))
+        self.flag.touch()
+        self.node.send_signal(signal.SIGHUP)
+        eventually(self.flag.read_text, "the file hangs")
+
+    def test_sigterm_ends_the_node(self) -> None:
+        """Danger: it takes no further signal, is killed, and the next start waits for --max-lease."""
+        self.node.send_signal(signal.SIGTERM)
+        self.assertEqual(self.node.wait_exit(timeout=10), 0)
+
+    def test_users_are_read_meanwhile_and_options_afterwards(self) -> None:
+        """Danger: a revoked user stays because another file hangs."""
+        self.users.write_text("user default on nopass ~* +@all\nuser new off\n")
+        self.node.send_signal(signal.SIGHUP)
+        eventually(lambda: "2 users of" in self.node.log(), "the users are in force", timeout=10)
+        self.assertIn("does its mount hang?", self.node.log())
+        self.options.write_text("max-clients 60\n")
+        self.flag.unlink()
+
+        def reloads() -> bool:
+            self.node.send_signal(signal.SIGHUP)
+            return "needs a restart: max-clients" in self.node.log()
+
+        eventually(reloads, "the options are read")
+
+
 class MustStop(Disks):
     def setUp(self) -> None:
         """The only master is down, and has an old copy of its file. The replica that knows that stands still."""
