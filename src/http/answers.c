@@ -96,6 +96,7 @@ static enum MHD_Result answer_metrics(const struct http *h, const struct request
 			rq->connection, MHD_HTTP_SERVICE_UNAVAILABLE, explain(h, result));
 	buf_init(&b, 0);
 	metrics_write(r, &b);
+	metrics_write_health(h->node, &b);
 	process_write(&b);
 	return respond(rq->connection, MHD_HTTP_OK, "text/plain; version=0.0.4; charset=utf-8", &b);
 }

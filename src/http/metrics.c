@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "http/report.h"
+#include "node/node.h"
 
 struct row {
 	const char *field;  /* of the reply; one in ms becomes seconds */
@@ -427,4 +428,13 @@ void metrics_write(const struct report *r, struct buf *b)
 		write_histogram(&histograms[i], r->about[TOPIC_TIMES], b);
 	write_nodes(r->about[TOPIC_NODES], number_of(stats, "node"), b);
 	write_peers(r->about[TOPIC_PEERS]->str, b);
+}
+
+void metrics_write_health(struct locker_node *node, struct buf *b)
+{
+	struct node_health health;
+	(void)node_health(node, &health);
+	head(b, "locker_reload_hung_seconds", "gauge",
+		"How long a file of users, secrets or certificates has not answered; 0 below 5 s.");
+	put(b, "locker_reload_hung_seconds %" PRIu32 "\n", health.hung_s);
 }

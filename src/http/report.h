@@ -33,6 +33,8 @@ void holder_write(struct locker_node *node, struct bytes key, struct buf *b);
 
 /* metrics.c: /metrics */
 void metrics_write(const struct report *r, struct buf *b);
+/* Those that no shard knows. */
+void metrics_write_health(struct locker_node *node, struct buf *b);
 /* process.c: those that every program has, by the names that they have everywhere */
 void process_write(struct buf *b);
 /* ready.c: would this node serve a lock, and has it done with its start? @why gets a line that says

@@ -50,13 +50,17 @@ static void take_over(struct certificates *c, struct tls_context *next)
 			 "long as with ECDSA (P-256): when all clients come at once, they wait",
 			c->server.key, tls_rsa_bits(next));
 	warn_of_missing_lists(&c->server, next);
-	tls_context_unref(c->context);
-	c->context = next;
 	c->own = (struct tls_expiry){.path = c->server.cert, .dates = tls_own_dates(next)};
 	c->ca = (struct tls_expiry){.path = c->server.cacert, .dates = tls_ca_dates(next)};
 	if (c->server.crl != NULL)
 		c->crl = (struct tls_expiry){
 			.path = c->server.crl, .revokes = true, .dates = tls_crl_dates(next)};
+	/* Only now: a handshake sorts the store from which those dates come. */
+	struct tls_context *old = c->context;
+	(void)pthread_mutex_lock(&c->lock);
+	c->context = next;
+	(void)pthread_mutex_unlock(&c->lock);
+	tls_context_unref(old);
 	atomic_store_explicit(&c->counts->cert_until, c->own.dates.until, memory_order_relaxed);
 	atomic_store_explicit(&c->counts->ca_until, c->ca.dates.until, memory_order_relaxed);
 }
@@ -104,7 +108,8 @@ static bool load(void *arg, const struct clocks *now, char *why)
 bool certificates_begin(struct certificates *c, const struct tls_server *server,
 	struct tls_counts *counts, const struct clocks *now, char *why)
 {
-	*c = (struct certificates){.server = *server, .counts = counts};
+	*c = (struct certificates){
+		.server = *server, .counts = counts, .lock = PTHREAD_MUTEX_INITIALIZER};
 	c->files = (struct tls_files){
 		.paths = {server->cert, server->key, server->cacert, server->crl, server->secret},
 		.load = load,
@@ -118,11 +123,23 @@ void certificates_free(struct certificates *c)
 	c->context = NULL;
 }
 
-void certificates_serve(struct certificates *c, const struct clocks *now, bool asked)
+struct tls *certificates_accept(struct certificates *c, int fd)
+{
+	(void)pthread_mutex_lock(&c->lock);
+	struct tls *tls = tls_accept(c->context, fd);
+	(void)pthread_mutex_unlock(&c->lock);
+	return tls;
+}
+
+void certificates_read(struct certificates *c, const struct clocks *now, bool asked)
 {
 	tls_files_serve(&c->files, now, asked);
 	atomic_store_explicit(&c->counts->reload_errors,
 		atomic_load_explicit(&c->files.errors, memory_order_relaxed), memory_order_relaxed);
+}
+
+void certificates_warn(struct certificates *c, const struct clocks *now)
+{
 	tls_expiry_serve(&c->own, now);
 	tls_expiry_serve(&c->ca, now);
 	tls_expiry_serve(&c->crl, now);

@@ -1,7 +1,9 @@
 /* The node's certificate for clients, and whose certificates of clients are good: read again when
- * the files change. A connection keeps the context that it began with. Owner: one thread, that of
- * the handshakes. */
+ * the files change. A connection keeps the context that it began with. Owner: one thread at a time;
+ * beside it any thread may call certificates_accept(). */
 #pragma once
+
+#include <pthread.h>
 
 #include "node/tls_files.h"
 #include "shard/state/tls_counts.h"
@@ -10,6 +12,7 @@ struct certificates {
 	struct tls_server server;
 	struct tls_files files;
 	struct tls_expiry own, ca, crl;
+	pthread_mutex_t lock; /* the owner takes it to change the context, others to read it */
 	struct tls_context *context;
 	struct tls_counts *counts;
 	bool lists_wait; /* the CAs and lists for clients failed beside the old certificate, too */
@@ -20,5 +23,9 @@ struct certificates {
 bool certificates_begin(struct certificates *c, const struct tls_server *server,
 	struct tls_counts *counts, const struct clocks *now, char *why);
 void certificates_free(struct certificates *c);
-/* Read the files again if it is time to, or if that is @asked for; log what ends. */
-void certificates_serve(struct certificates *c, const struct clocks *now, bool asked);
+/* tls_accept() with the context that is in force. */
+struct tls *certificates_accept(struct certificates *c, int fd);
+/* Read the files again if it is time to, or if that is @asked for. Their mount may hang. */
+void certificates_read(struct certificates *c, const struct clocks *now, bool asked);
+/* Log what ends. */
+void certificates_warn(struct certificates *c, const struct clocks *now);

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "io/io.h"
 #include "node/door_priority.h"
+#include "node/errand.h"
 #include "transport/sock.h"
 
 #define NO_TLS "-ERR this port speaks TLS: rediss://, redis-cli --tls\r\n"
@@ -73,7 +74,10 @@ struct door {
 	/* The thread's. */
 	struct io_clock clock;
 	struct clocks now;
-	struct certificates certificates;
+	struct certificates certificates; /* the errand's while that is busy */
+	struct errand reading;
+	struct clocks read_at; /* for it */
+	bool read_asked;
 	uint64_t accept_at; /* mclk; not before */
 	unsigned next_port;
 	uint64_t said_at;  /* mclk; the last line about a handshake that failed */
@@ -251,7 +255,7 @@ static void look_at(struct door *d, struct shake *s)
 	} else if (n < RECORD_HEAD_BYTES) {
 		wait_for(d, s);
 	} else {
-		s->tls = tls_accept(d->certificates.context, s->fd);
+		s->tls = certificates_accept(&d->certificates, s->fd);
 		if (s->tls == NULL)
 			give_way(d, s);
 	}
@@ -333,6 +337,26 @@ static struct shake *next_ready(struct door *d)
 	return newest;
 }
 
+/* ---- the certificates ---- */
+
+/* The errand. */
+static void read_certificates(void *arg)
+{
+	struct door *d = arg;
+	certificates_read(&d->certificates, &d->read_at, d->read_asked);
+}
+
+static void serve_certificates(struct door *d)
+{
+	if (d->reading.busy && !errand_has_ended(&d->reading, d->now.mclk))
+		return;
+	certificates_warn(&d->certificates, &d->now);
+	d->read_asked = atomic_exchange_explicit(&d->reload, false, memory_order_acquire);
+	d->read_at = d->now;
+	if (d->read_asked || tls_files_wait_ns(&d->certificates.files, &d->now) == 0)
+		errand_begin(&d->reading, d->now.mclk);
+}
+
 /* ---- the thread ---- */
 
 static bool can_accept(const struct door *d)
@@ -350,7 +374,8 @@ static uint64_t until(const struct door *d, uint64_t at)
 
 static int wait_ms(struct door *d)
 {
-	uint64_t wait = tls_files_wait_ns(&d->certificates.files, &d->now);
+	uint64_t wait =
+		d->reading.busy ? SECOND : tls_files_wait_ns(&d->certificates.files, &d->now);
 	if (next_ready(d) != NULL)
 		return 0;
 	for (const struct list *at = d->order.next; at != &d->order; at = at->next) {
@@ -412,8 +437,7 @@ static bool turn(void *arg)
 		step(d, s);
 	else
 		accept_some(d);
-	bool asked = atomic_exchange_explicit(&d->reload, false, memory_order_acquire);
-	certificates_serve(&d->certificates, &d->now, asked);
+	serve_certificates(d);
 	return !atomic_load_explicit(&d->stop, memory_order_acquire);
 }
 
@@ -434,8 +458,9 @@ static void *serve(void *arg)
 
 /* ---- from other threads ---- */
 
-static void rouse(struct door *d)
+static void rouse(void *arg)
 {
+	const struct door *d = arg;
 	(void)eventfd_write(d->wake_fd, 1);
 }
 
@@ -443,6 +468,11 @@ void door_reload(struct door *d)
 {
 	atomic_store_explicit(&d->reload, true, memory_order_release);
 	rouse(d);
+}
+
+uint32_t door_hung_s(const struct door *d)
+{
+	return d == NULL ? 0 : atomic_load_explicit(&d->reading.hung_s, memory_order_relaxed);
 }
 
 void door_expect_holders(struct door *d)
@@ -494,6 +524,7 @@ void door_stop(struct door *d)
 	(void)pthread_join(d->thread, NULL);
 	d->runs = false;
 	door_turn_away(d);
+	errand_await(&d->reading);
 }
 
 void door_free(struct door *d)
@@ -549,6 +580,11 @@ int door_new(const struct door_config *cfg, struct door **ret, char *why, size_t
 	}
 	d->cfg = *cfg;
 	d->epoll_fd = d->wake_fd = -1;
+	d->reading = (struct errand){.enter = enter,
+		.run = read_certificates,
+		.wake = rouse,
+		.arg = d,
+		.path = cfg->files.cert};
 	memcpy(d->ports, cfg->ports, cfg->n_ports * sizeof d->ports[0]);
 	(void)pthread_mutex_init(&d->lock, NULL);
 	list_init(&d->arrivals);

@@ -52,7 +52,7 @@ int door_new(const struct door_config *cfg, struct door **ret, char *why, size_t
 void door_ask_to_stop(struct door *d);
 /* Close the connections of those who are through. */
 void door_turn_away(struct door *d);
-/* Both, and between them wait for the thread: for as long as a file of the certificates hangs. */
+/* Both. Then wait for as long as a file of the certificates hangs. */
 void door_stop(struct door *d);
 /* NULL is fine. */
 void door_free(struct door *d);
@@ -60,5 +60,7 @@ void door_free(struct door *d);
 bool door_next(struct door *d, struct door_arrival *ret);
 /* Any thread: read the files again. */
 void door_reload(struct door *d);
+/* Any thread: for so long these files have hung; 0: they do not. NULL is fine. */
+uint32_t door_hung_s(const struct door *d);
 /* Any thread: a crowd is about to come that has leases to extend. NULL is fine. */
 void door_expect_holders(struct door *d);

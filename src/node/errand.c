@@ -2,22 +2,23 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "node/internal.h"
+
+#define SEC UINT64_C(1000000000)
 
 enum { HANGS_S = 5, SAY_EVERY_S = 60 };
 
 static void run(struct errand *e)
 {
-	e->run(e->node);
+	e->run(e->arg);
 	atomic_store_explicit(&e->done, true, memory_order_release);
-	node_wake(e->node, e->node->cfg.threads);
+	e->wake(e->arg);
 }
 
 static void *serve(void *arg)
 {
 	struct errand *e = arg;
 	(void)pthread_setname_np(pthread_self(), "errand");
-	thread_enter(e->node);
+	e->enter(e->arg);
 	run(e);
 	return NULL;
 }
@@ -52,11 +53,15 @@ bool errand_has_ended(struct errand *e, uint64_t now_mclk)
 		errand_await(e);
 		return true;
 	}
-	if (errand_hangs(e, now_mclk) && now_mclk >= e->say_at) {
-		log_error("%s, or a file that goes with it, has not answered for %llu s: "
+	if (!errand_hangs(e, now_mclk))
+		return false;
+	uint32_t hung_s = (uint32_t)((now_mclk - e->begun_at) / SEC);
+	atomic_store_explicit(&e->hung_s, hung_s, memory_order_relaxed);
+	if (now_mclk >= e->say_at) {
+		log_error("%s, or a file that goes with it, has not answered for %u s: "
 			  "does its mount hang? What was read before stays in force. No reload "
 			  "changes that until the mount answers or the node restarts",
-			e->path, (unsigned long long)((now_mclk - e->begun_at) / SEC));
+			e->path, hung_s);
 		e->say_at = now_mclk + SAY_EVERY_S * SEC;
 	}
 	return false;
@@ -67,4 +72,5 @@ void errand_await(struct errand *e)
 	if (e->has_thread)
 		(void)pthread_join(e->thread, NULL);
 	e->has_thread = e->busy = false;
+	atomic_store_explicit(&e->hung_s, 0, memory_order_relaxed);
 }

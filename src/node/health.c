@@ -106,6 +106,14 @@ static void describe(const struct health *h, unsigned slots, char *ret, size_t b
 	}
 }
 
+static uint32_t longest_hang_s(const struct node *n)
+{
+	uint32_t users = atomic_load_explicit(&n->users.reading.hung_s, memory_order_relaxed);
+	uint32_t links = atomic_load_explicit(&n->peer_tls.looking.hung_s, memory_order_relaxed);
+	uint32_t door = door_hung_s(n->door), longest = users > links ? users : links;
+	return door > longest ? door : longest;
+}
+
 bool node_health(struct locker_node *node, struct node_health *ret)
 {
 	struct node *n = atomic_load_explicit(&node->open, memory_order_acquire);
@@ -114,6 +122,7 @@ bool node_health(struct locker_node *node, struct node_health *ret)
 		return false;
 	struct health h = atomic_load_explicit(&n->health, memory_order_acquire);
 	ret->useful = h.has_copy != 0 || h.status == NODE_NONMEMBER;
+	ret->hung_s = longest_hang_s(n);
 	if (h.unwritable)
 		(void)snprintf(ret->text, sizeof ret->text,
 			"cannot write its state file, and soon votes for no new lock: see the log");

@@ -277,6 +277,7 @@ void node_free(struct node *n);
 
 /* ---- mail.c ---- */
 void node_wake(void *node, unsigned thread);
+void node_wake_control(void *node);
 /* The same mail to all shards. */
 void control_tell_all(struct node *n, uint16_t type, const void *body, size_t bytes);
 
@@ -305,6 +306,8 @@ void newcomers_stop(struct node *n);
 /* ---- thread_mark.c ---- */
 /* The calling thread is one of a node: it logs where that does, and must not wait for one. */
 void thread_enter(const struct node *n);
+/* The same as a callback, for the door and errands. */
+void thread_enter_aside(void *node);
 bool thread_is_ours(void);
 
 /* ---- thread.c ---- */

@@ -12,6 +12,12 @@ void node_wake(void *node, unsigned thread)
 	(void)!write(n->wake_fds[thread], &one, sizeof one);
 }
 
+void node_wake_control(void *node)
+{
+	const struct node *n = node;
+	node_wake(node, n->cfg.threads);
+}
+
 void control_tell_all(struct node *n, uint16_t type, const void *body, size_t bytes)
 {
 	for (unsigned i = 0; i < n->cfg.threads; i++) {

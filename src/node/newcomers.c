@@ -3,17 +3,6 @@
 
 #include "node/internal.h"
 
-static void enter(void *arg)
-{
-	thread_enter(arg);
-}
-
-static void wake(void *arg)
-{
-	const struct node *n = arg;
-	node_wake(arg, n->cfg.threads);
-}
-
 int newcomers_init(struct node *n, char *why, size_t why_bytes)
 {
 	const struct door_config cfg = {
@@ -21,8 +10,8 @@ int newcomers_init(struct node *n, char *why, size_t why_bytes)
 		.n_ports = n->tls_ports.n,
 		.files = config_tls_files(&n->cfg),
 		.counts = &n->tls_counts,
-		.enter = enter,
-		.wake = wake,
+		.enter = thread_enter_aside,
+		.wake = node_wake_control,
 		.arg = n,
 	};
 	int r = cfg.n_ports == 0 ? 0 : door_new(&cfg, &n->door, why, why_bytes);

@@ -16,7 +16,8 @@ struct locker_node *node_embed(const struct config *cfg);
 
 struct node_health {
 	bool useful; /* a master votes, a replica has its copy, another node serves its clients */
-	char text[240]; /* what it does, or what it waits for, in a few words */
+	uint32_t hung_s; /* for so long a read of users, secrets or certificates has hung; or 0 */
+	char text[240];  /* what it does, or what it waits for, in a few words */
 };
 /* Any thread, until locker_node_free(). False: the node does not run yet, or not any more. */
 bool node_health(struct locker_node *node, struct node_health *ret);

@@ -56,8 +56,9 @@ static void take_next(struct node *n)
 }
 
 /* The errand. */
-static void look(struct node *n)
+static void look(void *arg)
 {
+	struct node *n = arg;
 	struct peer_tls *p = &n->peer_tls;
 	(void)tls_files_look(&p->files, &p->now, p->asked);
 	atomic_store_explicit(&n->tls_counts.peer_reload_errors,
@@ -93,8 +94,11 @@ int peer_tls_init(struct node *n, char *why, size_t why_bytes)
 			c->peer_key, c->peer_cacert},
 		.load = load,
 		.arg = n};
-	n->peer_tls.looking =
-		(struct errand){.node = n, .run = look, .path = n->peer_tls.files.paths[0]};
+	n->peer_tls.looking = (struct errand){.enter = thread_enter_aside,
+		.run = look,
+		.wake = node_wake_control,
+		.arg = n,
+		.path = n->peer_tls.files.paths[0]};
 	if (!tls_files_begin(&n->peer_tls.files, &now, reason))
 		return option_refuse(why, why_bytes, "%s", reason);
 	take_next(n);

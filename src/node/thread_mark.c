@@ -10,6 +10,11 @@ void thread_enter(const struct node *n)
 	log_divert(n->log);
 }
 
+void thread_enter_aside(void *node)
+{
+	thread_enter(node);
+}
+
 bool thread_is_ours(void)
 {
 	return ours;

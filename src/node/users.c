@@ -34,8 +34,9 @@ static void log_loaded(const struct node *n, const char *closed)
 }
 
 /* The errand: all of the file, or nothing. */
-static void read_again(struct node *n)
+static void read_again(void *arg)
 {
+	struct node *n = arg;
 	struct users *u = &n->users;
 	struct acl *acl;
 	struct stat st;
@@ -49,7 +50,11 @@ int users_init(struct node *n, char *why, size_t why_bytes)
 {
 	if (n->cfg.acl_file[0] == '\0')
 		return 0;
-	n->users.reading = (struct errand){.node = n, .run = read_again, .path = n->cfg.acl_file};
+	n->users.reading = (struct errand){.enter = thread_enter_aside,
+		.run = read_again,
+		.wake = node_wake_control,
+		.arg = n,
+		.path = n->cfg.acl_file};
 	return acl_read(n->cfg.acl_file, &n->users.acl, why, why_bytes);
 }
 

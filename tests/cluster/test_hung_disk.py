@@ -11,9 +11,11 @@ from pathlib import Path
 from certs import Certs
 from harness import LOCKERD, Client, Closed, Cluster, Node, RespError, eventually, free_address, main
 from single_faults import PROGRAMS
+from test_http import has_http, scrape
 from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
 from test_state_files import QUICK, SECOND_SLOT, read, state_path, write
+from test_tls_clients import TlsClient, context
 
 AT_PROMISED, AT_ACCEPTED = 40, 48  # in a slot of the state file
 HAS_TLS = b"libssl.so" in Path(LOCKERD).read_bytes()
@@ -250,7 +252,8 @@ class HungCertificates(Disks):
     def hang_after_a_lock(self, options: Callable[[Certs], Mapping[str, str | None]]) -> None:
         self.cluster = self.enterContext(Cluster(1, start=False, max_lease=120000))
         self.node = self.cluster[1]
-        self.node.options.update(options(Certs(self, "--peer", "test", shared=True)))
+        self.certs = Certs(self, "--node", self.node.address.split(":")[0], "--peer", "test", shared=True)
+        self.node.options.update(options(self.certs), http=free_address() if has_http() else None)
         self.flag = self.hanging_flag(self.node, "HUNG_CERTS")
         self.cluster.wait_active(nodes=[self.node.start()])
         with self.node.client() as client:
@@ -261,6 +264,12 @@ class HungCertificates(Disks):
         self.flag.touch()
         self.node.send_signal(signal.SIGHUP)
         eventually(self.flag.read_text, "the file hangs")
+
+    def is_told(self) -> None:
+        """Danger: nothing is revoked or renewed, and nobody learns of it."""
+        eventually(lambda: "does its mount hang?" in self.node.log(), "the log says so")
+        if has_http():
+            self.assertGreaterEqual(scrape(self.node)["locker_reload_hung_seconds", ""], 5)
 
     def saves_at_a_stop(self) -> None:
         """Danger: it never begins to stop, is killed, and the next start waits for --max-lease."""
@@ -275,9 +284,13 @@ class HungCertificates(Disks):
             self.assertEqual(client.cmd("READ", "k", "QUORUM"), b"v")
 
     def test_of_the_port_for_clients(self) -> None:
+        """Danger: the door hangs. If all nodes share the mount, no client gets in by TLS."""
         port = free_address()
         self.hang_after_a_lock(lambda certs: {"tls_listen": port, "tls_cert": certs("node.crt"),
                                               "tls_key": certs("node.key")})
+        with TlsClient(port, context(self.certs("ca.crt")), timeout=10) as client:
+            self.assertEqual(client.cmd("READ", "k"), b"v")
+        self.is_told()
         self.saves_at_a_stop()
         self.assertRaises(ConnectionError, Client, port)
         self.has_the_lock_after_a_kill()
@@ -286,7 +299,7 @@ class HungCertificates(Disks):
         """Danger: the control thread hangs. If all nodes share the mount, none grants a lock a minute later."""
         self.hang_after_a_lock(lambda certs: {"peer_cert": certs("test.locker.crt"), "peer_cacert": certs("ca.crt"),
                                               "peer_key": certs("test.locker.key"), "cluster_secret": None})
-        eventually(lambda: "does its mount hang?" in self.node.log(), "the log says so")
+        self.is_told()
         self.saves_at_a_stop()
         self.flag.unlink()
         self.assertEqual(self.node.wait_exit(), 0)
@@ -301,10 +314,13 @@ class HungCertificates(Disks):
         self.hang_after_a_lock(write_users)
         with self.node.client() as client:
             self.assertIn("does its mount hang?", str(client.cmd("ACL", "LOAD")))
+            self.is_told()
             Path(self.node.options["acl_file"]).write_text("user default on nopass ~* +@all\nuser new off\n")
             self.flag.unlink()
             eventually(lambda: client.cmd("ACL", "LOAD") == b"OK", "the mount answers again")
             self.assertIn("user new", str(client.cmd("ACL", "LIST")))
+        if has_http():
+            self.assertEqual(scrape(self.node)["locker_reload_hung_seconds", ""], 0)
         self.hang()
         self.saves_at_a_stop()
         self.has_the_lock_after_a_kill()

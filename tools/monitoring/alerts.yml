@@ -131,3 +131,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not take over a new certificate"
           description: "The old one stays in force. The log says which file is wrong."
+
+      - alert: LockerReloadHangs
+        expr: locker_reload_hung_seconds > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read its users, secret or certificates: a mount hangs"
+          description: "Nothing is revoked or renewed there until the mount answers. The log names the file."

@@ -24,6 +24,7 @@ tests:
       - {series: 'locker_access_denied_total{job="locker", instance="a", reason="auth"}', values: '0+1x80'}
       - {series: 'locker_tls_certificate_expires_seconds{job="locker", instance="a", certificate="server"}', values: '86400x80'}
       - {series: 'locker_tls_reload_errors_total{job="locker", instance="a"}', values: '0+1x80'}
+      - {series: 'locker_reload_hung_seconds{job="locker", instance="a"}', values: '0+15x80'}
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing"}) by (alertname)
         eval_time: 19m
@@ -43,6 +44,7 @@ tests:
           - {labels: '{alertname="LockerAccessDenied"}', value: 1}
           - {labels: '{alertname="LockerCertificateEnds"}', value: 1}
           - {labels: '{alertname="LockerCertificateRefused"}', value: 1}
+          - {labels: '{alertname="LockerReloadHangs"}', value: 1}
 
   - name: a healthy node that is restarted once
     interval: 15s
@@ -59,6 +61,7 @@ tests:
       - {series: 'locker_access_denied_total{job="locker", instance="a", reason="auth"}', values: '0x10 1x70'}
       - {series: 'locker_tls_certificate_expires_seconds{job="locker", instance="a", certificate="server"}', values: '7776000x80'}
       - {series: 'locker_tls_reload_errors_total{job="locker", instance="a"}', values: '0x80'}
+      - {series: 'locker_reload_hung_seconds{job="locker", instance="a"}', values: '0x11 8 0x70'}
       - {series: 'locker_leases{job="locker", instance="a"}', values: '10x80'}
       - {series: 'locker_leases_limit{job="locker", instance="a"}', values: '4000000x80'}
     promql_expr_test:
