@@ -563,7 +563,8 @@ LOCKER_API uint64_t locker_election_token(struct locker_election *election);
  * @observe was not asked for; LOCKER_REFUSED: the node is of a version that cannot be followed,
  * or refuses this user.
  * Terms only grow, also from one node to the next. A node with a broken link may miss whole terms,
- * or say for some seconds that nobody leads. A locker_observer finds such terms, at more cost. */
+ * or say for some seconds that nobody leads. A locker_observer finds such terms, at more cost.
+ * While no majority answers, the election comes to believe a node that shows no leader. */
 LOCKER_API enum locker_outcome locker_election_leader(
 	struct locker_election *election, struct locker_reply *ret);
 

@@ -17,11 +17,19 @@ enum {
 	SUCCESSOR_MS = 1000,  /* a quorum read would disturb the race after an expiry */
 	THOROUGH_MS = 2000,   /* between two questions to a majority */
 	DOUBT_MAX_MS = 20000, /* between two checks of an expiry that fail */
+	QUICK_FAILURES = 8,   /* of questions in a row; then the majority is taken to be away */
+	QUICK_ROUNDS = 2,     /* of all nodes, in search of a copy */
+	RESTLESS_MS = 2 * SILENCE_MS, /* moves within that belong together */
 };
 
 static void look_in(struct follower *f, int64_t ms)
 {
 	timer_set(&f->client->timers, &f->look, f->client->now_ns + ms * NS_PER_MS);
+}
+
+static void check_in(struct follower *f, int64_t ms)
+{
+	timer_set(&f->client->timers, &f->check, f->client->now_ns + ms * NS_PER_MS);
 }
 
 static void node_is_in_touch(struct follower *f)
@@ -34,8 +42,7 @@ static void node_is_in_touch(struct follower *f)
 static void check_later(struct follower *f)
 {
 	if (f->thorough)
-		timer_set(
-			&f->client->timers, &f->check, f->client->now_ns + THOROUGH_MS * NS_PER_MS);
+		check_in(f, THOROUGH_MS);
 }
 
 static void report_trouble(struct follower *f, const struct locker_reply *reply)
@@ -63,6 +70,8 @@ static void set_state(struct follower *f, enum locker_outcome state, struct byte
 	free(f->value);
 	f->value = kept;
 	f->state = state;
+	if (state != LOCKER_REFUSED)
+		f->is_over = state == LOCKER_NONE;
 	f->overtaken = true;
 	f->in_trouble = false;
 	check_later(f);
@@ -80,7 +89,7 @@ static bool is_shown(const struct follower *f, struct bytes value)
 
 static bool has_ended(const struct follower *f, uint64_t token)
 {
-	return token == f->token && f->state == LOCKER_NONE;
+	return token == f->token && f->is_over;
 }
 
 static void is_held(struct follower *f, uint64_t token, struct bytes value)
@@ -98,8 +107,17 @@ static void is_free(struct follower *f)
 		set_state(f, LOCKER_NONE, (struct bytes){0});
 }
 
+static void count_move(struct follower *f)
+{
+	bool is_soon = f->client->now_ns - f->moved_ns < RESTLESS_MS * NS_PER_MS;
+
+	f->moves = is_soon ? f->moves + 1 : 1;
+	f->moved_ns = f->client->now_ns;
+}
+
 /* A node that has had a copy is learning. One that has none from the start may never get one, and
- * what the node before has told grows old meanwhile. */
+ * what the node before has told grows old meanwhile. But a move takes all keys of the connection
+ * along, and each node may lack another one of them. */
 static void node_is_silent(struct follower *f, bool from_the_start)
 {
 	size_t hosts = client_count_hosts(f->client);
@@ -107,7 +125,8 @@ static void node_is_silent(struct follower *f, bool from_the_start)
 
 	f->node = SILENT;
 	f->silent_nodes++;
-	look_in(f, from_the_start && knows && f->silent_nodes < hosts ? PAUSE_MS : SILENCE_MS);
+	bool has_hope = f->silent_nodes < hosts && f->moves <= QUICK_ROUNDS * hosts;
+	look_in(f, from_the_start && knows && has_hope ? PAUSE_MS : SILENCE_MS);
 }
 
 /* ---- the values that the node has shown ---- */
@@ -151,14 +170,22 @@ static void ask_majority_soon(struct follower *f)
 	ask_majority_in(f, wait_ns > 0 ? wait_ns / NS_PER_MS : 0);
 }
 
+/* No further push puts it off: a node may keep saying that it knows nothing. */
+static void check_doubt_soon(struct follower *f)
+{
+	f->node = BEHIND;
+	if (f->check.slot == 0)
+		check_in(f, SUCCESSOR_MS);
+}
+
 /* An earlier grant, or a key that was free when the node first looked: it may have missed a vote.
  */
 static void node_shows_less(struct follower *f, const struct news *news)
 {
-	if (f->state == LOCKER_OK || (f->thorough && f->state != LOCKER_NONE))
+	if (f->state != LOCKER_NONE && (f->thorough || f->token != 0))
 		ask_majority_soon(f);
 	else if (f->doubts)
-		ask_majority_in(f, SUCCESSOR_MS);
+		check_doubt_soon(f);
 	else if (news->token == 0)
 		is_free(f);
 }
@@ -170,8 +197,10 @@ static void node_shows_end(struct follower *f, const struct news *news)
 	f->overtaken = true;
 	is_free(f);
 	f->doubts = news->expired && !f->thorough;
-	if (f->doubts)
-		ask_majority_in(f, SUCCESSOR_MS);
+	if (f->doubts) {
+		f->node = BEHIND;
+		check_in(f, SUCCESSOR_MS);
+	}
 }
 
 /* The values of one token have no order that a client could see. And a grant that was reported as
@@ -196,6 +225,8 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 	bool is_first = f->told_attempt != r->attempts;
 
 	f->told_attempt = r->attempts;
+	if (is_first)
+		count_move(f);
 	/* It says so again to each newcomer of this connection. */
 	if (news->state == NEWS_LOST && f->node == SILENT && !is_first)
 		return;
@@ -218,22 +249,38 @@ static void key_reported(struct locker_client *c, struct request *r, const struc
 		node_shows_end(f, news);
 	else
 		node_shows_holder(f, news);
+	if (f->node == IN_TOUCH)
+		f->failures = 0;
 }
 
 /* ---- what a majority answers ---- */
+
+/* Without a majority, all elections get here together. They have no way to report trouble, so they
+ * believe a node that shows no holder. */
+static void do_without_majority(struct follower *f)
+{
+	if (f->node_values == 0 || f->is_over) {
+		is_free(f);
+		f->doubts = true;
+	}
+	look_in(f, f->doubt_ms);
+	f->doubt_ms = f->doubt_ms < DOUBT_MAX_MS / 2 ? 2 * f->doubt_ms : DOUBT_MAX_MS;
+}
 
 static void majority_failed(struct follower *f, const struct locker_reply *reply)
 {
 	report_trouble(f, reply);
 	if (f->node != BEHIND)
 		return;
-	if (f->state == LOCKER_NONE && !f->thorough && f->node_values == 0) {
-		/* Without a majority, all elections get here together. */
-		look_in(f, f->doubt_ms);
-		f->doubt_ms = f->doubt_ms < DOUBT_MAX_MS / 2 ? 2 * f->doubt_ms : DOUBT_MAX_MS;
-	} else {
+	bool is_away = ++f->failures >= QUICK_FAILURES;
+	bool node_agrees = f->state == LOCKER_NONE && f->node_values == 0;
+
+	if (f->thorough)
+		look_in(f, is_away ? THOROUGH_MS : PAUSE_MS);
+	else if (is_away || node_agrees)
+		do_without_majority(f);
+	else
 		look_in(f, PAUSE_MS);
-	}
 }
 
 static void majority_shows_nobody(struct follower *f)
@@ -274,6 +321,7 @@ static void majority_stands_in(struct follower *f, const struct locker_reply *re
 	}
 	f->in_trouble = false;
 	f->ahead = true;
+	f->doubts = false;
 	if (reply->outcome == LOCKER_OK)
 		is_held(f, reply->token, bytes_of(reply->value, reply->value_bytes));
 	else
@@ -286,12 +334,15 @@ static void majority_replied(
 	struct follower *f = r->context;
 
 	f->asked = NULL;
+	if (reply->outcome == LOCKER_OK || reply->outcome == LOCKER_NONE)
+		f->failures = 0;
 	check_later(f);
 	/* Without a watch the timer is for the next one, which tells the state. */
-	if (!f->watch || (f->node != BEHIND && !f->thorough))
+	if (!f->watch || (f->node == IN_TOUCH && !f->thorough))
 		return;
 	if (f->overtaken) {
-		if (f->node == BEHIND && f->look.slot == 0)
+		bool awaits_successor = f->doubts && f->node_values == 0 && f->check.slot != 0;
+		if (f->node == BEHIND && f->look.slot == 0 && !awaits_successor)
 			look_in(f, 0); /* it was due meanwhile */
 	} else if (f->node == SILENT) {
 		majority_stands_in(f, reply);
@@ -323,8 +374,8 @@ static void check(struct locker_client *c, struct timer *t)
 	struct follower *f = container_of(t, struct follower, check);
 
 	check_later(f);
-	if (f->told_attempt != 0)
-		(void)ask_majority(f);
+	if (f->told_attempt != 0 && (f->thorough || f->doubts) && !ask_majority(f))
+		check_in(f, PAUSE_MS);
 }
 
 /* ---- the watch ---- */
@@ -369,7 +420,7 @@ int follower_init(struct follower *f)
 	f->look.fire = look;
 	f->check.fire = check;
 	int r = timer_reserve(&f->client->timers);
-	if (r < 0 || !f->thorough)
+	if (r < 0)
 		return r;
 	r = timer_reserve(&f->client->timers);
 	if (r < 0)
@@ -388,8 +439,7 @@ void follower_fini(struct follower *f)
 	timer_cancel(&f->client->timers, &f->look);
 	timer_cancel(&f->client->timers, &f->check);
 	timer_unreserve(&f->client->timers);
-	if (f->thorough)
-		timer_unreserve(&f->client->timers);
+	timer_unreserve(&f->client->timers);
 	if (f->asked)
 		f->asked->done = NULL;
 	if (f->watch) {

@@ -23,6 +23,7 @@ struct follower {
 	bool overtaken;        /* a change has been reported since */
 	enum { IN_TOUCH, BEHIND, SILENT } node;
 	bool in_trouble;
+	bool is_over;        /* the last that was reported of `token` is its end */
 	bool doubts;         /* an expiry has been reported, and no majority has confirmed it */
 	bool ahead;          /* the value came from elsewhere, and the node has not shown it yet */
 	int64_t catch_up_ns; /* until then the node may show it, and nobody else is asked */
@@ -30,11 +31,14 @@ struct follower {
 	uint32_t node_hashes[NODE_HASHES];
 	size_t node_values;
 	size_t silent_nodes;   /* that have said, one after another, that they have no copy */
+	size_t moves;          /* from node to node, each soon after the one before */
+	int64_t moved_ns;      /* the last one */
+	unsigned failures;     /* of questions, since an answer or a node in touch */
 	unsigned told_attempt; /* of watch, when the last news came; 0: none */
 	int64_t refused_ms;    /* the pause after the next refusal */
-	int64_t doubt_ms;      /* likewise, after the next failure to check an expiry */
+	int64_t doubt_ms;      /* likewise, after the next failure of a question that can wait */
 	struct timer look;     /* what the node's state demands */
-	struct timer check; /* thorough: the next question to a majority, whatever the node says */
+	struct timer check;    /* thorough, or doubts: the next question, whatever the node says */
 	enum locker_outcome state; /* LOCKER_OK: held, LOCKER_NONE; else why it is not known */
 	uint64_t token;            /* of the latest holder that was reported */
 	struct lock_value *value;  /* LOCKER_OK */

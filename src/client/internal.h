@@ -232,6 +232,7 @@ struct request {
 	bool apart; /* ... after a fault. Beside a master that hangs it may be slow at each node */
 	bool is_hedge; /* a copy of another request, on LANE_HEDGE */
 	bool twice;    /* two answers are due */
+	bool leaves;   /* its CANCEL or UNOBSERVE has gone out */
 	uint8_t text[];
 };
 
@@ -492,7 +493,7 @@ enum { STANDING_LISTS = 512 };
 struct list *standing_new(void); /* NULL: out of memory */
 /* From now on what the node pushes about @name is for @r. */
 void standing_add(struct conn *conn, struct request *r, uint64_t name);
-/* Does another one that is wanted follow the same key here? */
+/* Does another one follow the same key here, as far as the node has been told? */
 bool standing_has_other(const struct conn *conn, const struct request *r);
 /* Does @v say that the node has taken @r up? */
 bool standing_begins(struct conn *conn, struct request *r, const struct resp_value *v);

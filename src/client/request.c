@@ -160,7 +160,7 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 }
 
 /* 1: others follow the same key here. */
-static int encode_leaving(const struct request *r, struct buf *out)
+static int encode_leaving(struct request *r, struct buf *out)
 {
 	struct words w = {0};
 
@@ -173,7 +173,9 @@ static int encode_leaving(const struct request *r, struct buf *out)
 		add_text(&w, "CANCEL");
 		add_number(&w, (int64_t)r->name);
 	}
-	return resp_command(out, w.n, w.at);
+	int result = resp_command(out, w.n, w.at);
+	r->leaves = result == 0;
+	return result;
 }
 
 /* Who is told of a key already is told its present state only when he asks anew. */
@@ -238,7 +240,7 @@ void request_take_off(struct request *r)
 	if (r->conn && r->conn->overtaken == r)
 		r->conn->overtaken = NULL;
 	r->conn = NULL;
-	r->on_wire = r->stands = r->twice = false;
+	r->on_wire = r->stands = r->twice = r->leaves = false;
 }
 
 void request_finish(struct locker_client *c, struct request *r, struct locker_reply *reply)

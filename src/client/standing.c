@@ -41,7 +41,7 @@ bool standing_has_other(const struct conn *conn, const struct request *r)
 
 	for (const struct list *l = all->next; l != all; l = l->next) {
 		const struct request *other = container_of(l, struct request, standing);
-		if (other != r && !other->unwanted && is_of_key(other, name, key))
+		if (other != r && !other->leaves && is_of_key(other, name, key))
 			return true;
 	}
 	return false;

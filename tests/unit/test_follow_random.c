@@ -351,11 +351,11 @@ static void test_follower_does_without_the_copy_that_its_node_has_lost(void **st
 
 /* As behind a link that comes and goes: each repair of the key fails.
  * Danger: each push puts the question to a majority off, and nobody seems to lead for good. */
-static void test_observer_does_without_a_node_that_wavers(void **state)
+static void test_follower_does_without_a_node_that_wavers(void **state)
 {
-	for (unsigned seed = first_seed | 1; seed < first_seed + runs; seed += 2) {
+	for (unsigned seed = first_seed; seed < first_seed + runs; seed++) {
 		play(seed, false);
-		pass(SETTLE_MS);
+		pass(m.follower.thorough ? SETTLE_MS : REST_MS);
 		lose_copy();
 		int steps_per_push = 1 << draw(8);
 
@@ -394,7 +394,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_follower_catches_up_with_its_node_and_rests),
 		cmocka_unit_test(test_follower_does_without_the_copy_that_its_node_has_lost),
-		cmocka_unit_test(test_observer_does_without_a_node_that_wavers),
+		cmocka_unit_test(test_follower_does_without_a_node_that_wavers),
 		cmocka_unit_test(test_follower_lets_a_node_catch_up_with_a_busy_key),
 	};
 

@@ -513,6 +513,92 @@ static void test_election_checks_an_expiry_ever_more_rarely(void **state)
 	world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), "_\r\n");
 }
 
+/* Danger: the first push has said "free", so a leader that is long gone seems to stay while no
+ * majority is there, and all elections ask four times a second. */
+static void test_election_believes_its_next_node_where_no_majority_answers(void **state)
+{
+	refollow();
+	follow(0, GRANTED("you", "9"));
+	fake_refuse(&world.nodes[0]);
+	follow(1, IS_FREE);
+	for (int i = 0; i < 8; i++) {
+		assert_leader("you", 9, 1);
+		world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), "-BUSY x\r\n");
+		world_settle(&world);
+		world_pass(&world, 250);
+	}
+	assert_leader(NULL, 0, 2);
+	world_pass(&world, 4749);
+	world_expect_nothing(&world);
+	world_pass(&world, 1);
+	world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), HOLDER("you", "9", "500"));
+	world_settle(&world);
+	assert_leader("you", 9, 3);
+}
+
+/* Danger: each push puts the check off, and nobody seems to lead. */
+static void test_election_checks_an_expiry_though_the_node_wavers(void **state)
+{
+	refollow();
+	struct fake_command *watch = follow(0, GRANTED("you", "9"));
+	world_answer(&world, watch, ENDED("9"));
+	for (int i = 0; i < 4; i++) {
+		world_answer(&world, watch, LOST IS_FREE);
+		world_settle(&world);
+		world_pass(&world, 250);
+	}
+	struct fake_command *asked = world_expect(&world, 0, "HOLDER k QUORUM");
+	world_answer(&world, watch, LOST);
+	world_settle(&world);
+	world_answer(&world, asked, HOLDER("you", "9", "500"));
+	world_settle(&world);
+	assert_leader("you", 9, 3);
+}
+
+/* After term 9 the user is refused, and then let in at a node that shows @shown. */
+static void refuse_for_a_while(const char *before, const char *shown)
+{
+	refollow();
+	world_answer(&world, follow(0, GRANTED("you", "9")), before);
+	world_settle(&world);
+	fake_refuse(&world.nodes[0]);
+	world_answer(&world, world_expect(&world, 1, "OBSERVE k"), "-NOPERM x\r\n");
+	world_settle(&world);
+	assert_int_equal(locker_election_leader(election, NULL), LOCKER_REFUSED);
+	world_pass(&world, 1000);
+	follow(1, shown);
+	world_answer(&world, world_expect(&world, 1, "HOLDER k QUORUM"), "_\r\n");
+	world_settle(&world);
+	assert_int_equal(locker_election_leader(election, NULL), LOCKER_NONE);
+}
+
+/* Danger: it says LOCKER_REFUSED until somebody leads again. */
+static void test_election_is_let_in_again_at_a_node_with_an_earlier_term(void **state)
+{
+	refuse_for_a_while(GRANTED("you", "9"), GRANTED("old", "8"));
+}
+
+/* Danger: a term that was reported as over leads again. */
+static void test_election_is_let_in_again_at_a_node_that_has_missed_the_end(void **state)
+{
+	refuse_for_a_while(FREED("9"), GRANTED("you", "9"));
+}
+
+/* Danger: the node pushes nothing for a key that is observed, and the leader stays unknown. */
+static void test_election_follows_a_key_that_a_freed_one_has_yet_to_leave(void **state)
+{
+	refollow();
+	struct fake_command *first = world_expect(&world, 0, "OBSERVE k");
+	world_answer(&world, first, GRANTED("you", "9"));
+	world_settle(&world);
+	refollow();
+	world_expect(&world, 0, "UNOBSERVE k");
+	world_answer(&world, first, "+OK\r\n+OK\r\n");
+	follow(0, GRANTED("you", "9"));
+	assert_leader("you", 9, 2);
+	world_expect_nothing(&world);
+}
+
 static void test_election_asks_nobody_when_a_leader_follows_an_expiry(void **state)
 {
 	refollow();
@@ -571,6 +657,11 @@ int main(void)
 		TEST(test_election_stands_again_as_soon_as_its_term_is_given_back),
 		TEST(test_election_asks_a_majority_when_no_leader_follows_an_expiry),
 		TEST(test_election_checks_an_expiry_ever_more_rarely),
+		TEST(test_election_believes_its_next_node_where_no_majority_answers),
+		TEST(test_election_checks_an_expiry_though_the_node_wavers),
+		TEST(test_election_is_let_in_again_at_a_node_with_an_earlier_term),
+		TEST(test_election_is_let_in_again_at_a_node_that_has_missed_the_end),
+		TEST(test_election_follows_a_key_that_a_freed_one_has_yet_to_leave),
 		TEST(test_election_asks_nobody_when_a_leader_follows_an_expiry),
 		TEST(test_election_leaves_a_node_of_which_one_thread_hangs),
 	};

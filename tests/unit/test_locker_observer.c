@@ -249,6 +249,22 @@ static void test_observer_does_not_stay_at_a_next_node_without_a_copy(void **sta
 	world_expect_nothing(&world);
 }
 
+/* Another key of the connection may have no copy where this one has, and take it along.
+ * Danger: all keys of the connection change their node four times a second. */
+static void test_observer_does_not_keep_going_round(void **state)
+{
+	refuse_quorum_reads();
+	for (int round = 0; round <= 2; round++) {
+		follow(0, GRANTED("you", "9"));
+		fake_hang_up(&world.nodes[0]);
+		follow(1, NEWS("$4\r\nlost\r\n_\r\n_\r\n"));
+		world_pass(&world, 250);
+	}
+	world_expect_nothing(&world);
+	world_pass(&world, 4750);
+	follow(0, GRANTED("you", "9"));
+}
+
 /* Each newcomer makes the node say it again, to all that follow the key. */
 static void test_observer_counts_a_node_without_a_copy_once(void **state)
 {
@@ -442,6 +458,7 @@ int main(void)
 		WORLD(test_observer_needs_no_copy_beside_a_majority),
 		WORLD(test_observers_of_one_connection_all_say_that),
 		WORLD(test_observer_asks_again_after_an_answer_that_was_overtaken),
+		WORLD(test_observer_does_not_keep_going_round),
 		WORLD(test_observer_counts_a_node_without_a_copy_once),
 		WORLD(test_observer_at_a_node_that_cannot_be_observed),
 		WORLD(test_observer_freed_in_its_own_callback),
