@@ -105,6 +105,14 @@ void history_attempt(struct world *w, unsigned k, struct ballot uid, uint32_t va
 		.n = uid.n, .cid = uid.cid, .sent = w->now, .value = value, .key = (uint8_t)k};
 }
 
+/* One that finds no room excuses nothing. */
+void history_suspend(struct world *w, uint64_t until)
+{
+	struct history *h = &w->history;
+	if (h->suspends < SUSPENDS_MAX)
+		h->suspend[h->suspends++] = (struct suspend){w->now, until};
+}
+
 /* One line each: what key client asked-value new-value asked-token | outcome token value until |
  * begin end. Times in ns; end and outcome "-": nobody knows. */
 void history_write(const struct world *w, FILE *f)

@@ -40,8 +40,17 @@ static bool is_denial(const struct record *r)
 	return !r->optional && (r->outcome == OUT_NOTFOUND || r->outcome == OUT_NOTOWNER);
 }
 
-/* A slewed clock, a tenth slower at most, can make a lock look younger than a release that comes
- * right after it and is held up. That release says NOTFOUND (protocol.md 4). */
+static uint64_t suspended_ns(const struct history *h, uint64_t begin, uint64_t end)
+{
+	uint64_t ns = 0;
+	for (const struct suspend *s = h->suspend; s < h->suspend + h->suspends; s++)
+		if (s->begin >= begin && s->end <= end)
+			ns += s->end - s->begin;
+	return ns;
+}
+
+/* A suspend, or a slewed clock, a tenth slower at most, can make a lock look younger than a release
+ * that comes right after it and is held up. That release says NOTFOUND (protocol.md 4). */
 static bool may_misjudge_age(const struct history *h, const struct record *r)
 {
 	if (r->kind != OP_RELEASE || r->outcome != OUT_NOTFOUND || r->has_token)
@@ -50,7 +59,9 @@ static bool may_misjudge_age(const struct history *h, const struct record *r)
 	for (const struct record *lock = h->record; lock < r; lock++)
 		if (lock->kind == OP_LOCK && lock->key == r->key &&
 			lock->value == client_first_value(r->value) &&
-			(lock->end > r->begin || r->begin - lock->end < error_ns))
+			(lock->end > r->begin ||
+				r->begin - lock->end <
+					error_ns + suspended_ns(h, lock->begin, r->end)))
 			return true;
 	return false;
 }

@@ -105,6 +105,16 @@ static void quick_release_finds_no_lock(bool bad)
 	op(OP_RELEASE, 1, OUT_NOTFOUND, 0)->end += bad ? 7 * MS : 9 * MS;
 }
 
+/* The lock is 11 ms old. */
+static void release_beside_a_suspend_finds_no_lock(bool bad)
+{
+	op(OP_LOCK, 1, OUT_OK, 10);
+	world.history.suspend[world.history.suspends++] =
+		(struct suspend){world.now, world.now + (bad ? 10 * MS : 12 * MS)};
+	world.now += 10 * MS;
+	op(OP_RELEASE, 1, OUT_NOTFOUND, 0)->end += MS;
+}
+
 static void not_found_and_then_read(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 10);
@@ -232,6 +242,7 @@ int main(void)
 		TWINS(unknown_with_wrong_token),
 		TWINS(holder_denied),
 		TWINS(quick_release_finds_no_lock),
+		TWINS(release_beside_a_suspend_finds_no_lock),
 		TWINS(not_found_and_then_read),
 		TWINS(release_of_no_lock),
 		TWINS(invented_value),
