@@ -120,6 +120,8 @@ enum msg_flag {
 			       * Older nodes ignore this bit */
 	MSG_UNTRIED = 1 << 7, /* STAND: the waiter has made no attempt, so the key may be free.
 			       * Older nodes ignore this bit, and look a moment later */
+	MSG_COMPARE = 1 << 7, /* EXTEND: the master answers, and changes nothing. Older nodes ignore
+			       * this bit, so lease_ms is 1 */
 	/* PROMISE: this master knows MSG_SHORTEN. Older nodes ignore this bit. */
 	MSG_CAN_SHORTEN = MSG_SHORTEN,
 	/* CONFIRM: it comes with the grant. Older nodes say neither this nor MSG_ANSWER. */

@@ -95,6 +95,7 @@ enum mutant {
 	MUTANT_RENEW_ONCE,            /* LOCK IDEMPOTENT tries for a new ballot only once */
 	MUTANT_RENEW_EARLIER, /* a ballot for an earlier lock counts when a waiter takes up the next
 			       */
+	MUTANT_WAITER_RENEWS, /* an idempotent waiter renews the copies that it compares with */
 	MUTANT_HELD_UNCOMPARED,   /* LOCK IDEMPOTENT says "held" of what may be its own */
 	MUTANT_VOTE_UNWATCHED,    /* watchers do not look when a slot votes anew */
 	MUTANT_SHORTEN_TWICE,     /* a new value that is written once more shortens again */

@@ -81,6 +81,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_NOTFOUND] = "release-notfound",
 	[MUTANT_RENEW_ONCE] = "renew-once",
 	[MUTANT_RENEW_EARLIER] = "renew-earlier",
+	[MUTANT_WAITER_RENEWS] = "waiter-renews",
 	[MUTANT_HELD_UNCOMPARED] = "held-uncompared",
 	[MUTANT_VOTE_UNWATCHED] = "vote-unwatched",
 	[MUTANT_SHORTEN_TWICE] = "shorten-twice",

@@ -90,6 +90,7 @@ unit_tests = [
     ['one_master_in_doubt', files('test_one_master_in_doubt.c'), [fixture, engine_dep]],
     ['far_master_decides', files('test_far_master_decides.c'), [fixture, engine_dep]],
     ['odd_minority', files('test_odd_minority.c'), [fixture, engine_dep]],
+    ['lone_copy', files('test_lone_copy.c'), [fixture, engine_dep]],
     ['two_sites', files('test_two_sites.c'), [fixture, engine_dep]],
     ['refusals', files('test_refusals.c'), [fixture, engine_dep]],
     ['master_away', files('test_master_away.c'), [fixture, engine_dep]],

@@ -274,7 +274,10 @@ static bool on_extend(
 		return true;
 	}
 	struct lease *l = lease_at(e, ref);
-	if (extend_matches(l, m, reply)) {
+	bool matches = extend_matches(l, m, reply);
+	if (matches && (m->flags & MSG_COMPARE)) {
+		reply->verdict = VERDICT_ACK;
+	} else if (matches) {
 		l->flags &= (uint16_t)~LEASE_SHORTENED;
 		prolong(e, l, m->lease_ms);
 		l->flags |= LEASE_EXTENDED;

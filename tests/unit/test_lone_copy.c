@@ -1,0 +1,98 @@
+/* A coordinator has died with its TRYLOCK on too few masters. Its client repeats the LOCK at
+ * another node, as the answer UNKNOWN tells it to. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "cluster_fixture.h"
+
+enum { LEASE_MS = 3000, WAIT_MS = 60000, PAUSE_MS = 250 };
+
+/* The others are no majority without the masters that have the promise: 2, and 3 of five. */
+static struct fixture *leave_a_promise(unsigned masters)
+{
+	struct fixture *f = fixture_new(masters, NULL);
+	for (unsigned id = (masters + 3) / 2; id <= masters; id++)
+		fixture_lose(f, 1, id, MSG_TRYLOCK);
+	fixture_lose_reply(f, 0, 1, MSG_TRYLOCK);
+	(void)fixture_lock(f, 1, "k", "x", LEASE_MS);
+	fixture_crash(f, 1);
+	f->n_rules = 0;
+	return f;
+}
+
+/* Repeats at @node until the client has the lock, or @rival has (0: none). */
+static void assert_granted_after_a_lease(struct fixture *f, unsigned node, uint64_t rival)
+{
+	uint64_t tag = 0;
+	for (unsigned ms = 0; ms <= 2 * LEASE_MS; ms += PAUSE_MS) {
+		if (tag == 0 || fixture_result(f, tag) != NULL)
+			tag = fixture_lock_idempotent(f, node, "k", "x", LEASE_MS, WAIT_MS);
+		fixture_run_ms(f, PAUSE_MS);
+		if (fixture_is_ok(f, tag) || (rival != 0 && fixture_is_ok(f, rival)))
+			return;
+	}
+	fail_msg("nobody has the key at node %u of %u", node, f->n);
+}
+
+/* Danger: each repetition renews a copy that can never be a lock, and the key is shut for good. */
+static void repeated_waiter_does_not_renew_it(void **state)
+{
+	for (unsigned masters = 3; masters <= 5; masters++)
+		for (unsigned node = 2; node <= masters; node++) {
+			struct fixture *f = leave_a_promise(masters);
+			assert_granted_after_a_lease(f, node, 0);
+			fixture_free(f);
+		}
+}
+
+/* Danger: the same by the extension with which a waiter joins a queue. */
+static void nor_does_one_behind_a_rival(void **state)
+{
+	for (unsigned masters = 3; masters <= 5; masters++)
+		for (unsigned node = 2; node <= masters; node++) {
+			struct fixture *f = leave_a_promise(masters);
+			uint64_t rival = fixture_lock_wait(f, node, "k", "y", LEASE_MS, WAIT_MS);
+			fixture_run_ms(f, PAUSE_MS);
+			assert_granted_after_a_lease(f, node, rival);
+			fixture_free(f);
+		}
+}
+
+/* Danger: the comparison makes a lock of it, which readers see and no ABORT takes back. */
+static void it_stays_a_promise(void **state)
+{
+	struct fixture *f = leave_a_promise(3);
+	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "x", LEASE_MS, WAIT_MS);
+	assert_int_equal(fixture_await(f, tag), OUT_UNKNOWN);
+	assert_int_equal(fixture_outcome(f, fixture_read(f, 2, "k", false)), OUT_NULL);
+	fixture_free(f);
+}
+
+/* Danger: the waiter is told of a lease that only its comparison has asked for. */
+static void waiter_that_finds_its_lock_gets_the_whole_lease(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "x", LEASE_MS);
+	fixture_run_ms(f, LEASE_MS - PAUSE_MS);
+	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "x", LEASE_MS, WAIT_MS);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_run_ms(f, LEASE_MS - PAUSE_MS);
+	for (unsigned id = 1; id <= 3; id++)
+		fixture_assert_copy(f, id, "k", "x");
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(repeated_waiter_does_not_renew_it),
+		cmocka_unit_test(nor_does_one_behind_a_rival),
+		cmocka_unit_test(it_stays_a_promise),
+		cmocka_unit_test(waiter_that_finds_its_lock_gets_the_whole_lease),
+	};
+	return cmocka_run_group_tests_name("lone_copy", tests, NULL, NULL);
+}
