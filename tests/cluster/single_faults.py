@@ -102,6 +102,13 @@ class Scene:
             self.mend_links()
             time.sleep(dice.uniform(0.05, 0.5))
 
+    def reset_again_and_again(self) -> None:
+        """Links last for about a round trip: requests arrive, and their answers are lost."""
+        end = time.monotonic() + 2 * self.trial.seconds
+        while time.monotonic() < end:
+            self.cluster.reset(self.links)
+            time.sleep(0.05)
+
     def hang(self) -> None:
         self.victim.pause()
         time.sleep(self.trial.seconds)
@@ -146,6 +153,7 @@ FAULTS: dict[str, Callable[[Scene], None]] = {
     "restarts": Scene.restart_in_turn,
     "masters": Scene.leave_and_join,
     "reset": lambda s: s.cluster.reset(s.links),
+    "resets": Scene.reset_again_and_again,
     "cut": lambda s: s.disturb(s.links, cut="hold"),
     "mute": lambda s: s.disturb([pair for pair in s.links if pair[0] == s.victim.id], cut="hold"),
     "deaf": lambda s: s.disturb([pair for pair in s.links if pair[1] == s.victim.id], cut="hold"),
@@ -168,10 +176,12 @@ def draw(seed: int, nodes: int) -> Trial:
 
 def is_excused(trial: Trial, violation: str, bare_keys: set[str]) -> bool:
     """Three rivals meet two limits of protocol.md 4. A lock that was won in a race may need the victim's vote. And the
-    attempts of a node that hears nothing shut their keys."""
+    attempts of a node that hears nothing shut their keys. Between resets a node does both at any time."""
     kind, key, what = violation.split(" ", 2)
     if kind != "late:" or not key.startswith(RACING_HABITS):
         return False
+    if trial.fault == "resets":
+        return what.startswith(("stays shut", "was lost"))
     if what.startswith("stays shut"):
         return key in bare_keys or trial.fault == "deaf"
     return key in bare_keys and what.startswith("was lost")

@@ -32,7 +32,9 @@ class ManyLocks(TestCase):
                                       ("hang", "late: keeps-2 was lost", False),
                                       ("hang", "late: leads-3 stays shut", False),
                                       ("deaf", "late: leads-3 stays shut", True),
-                                      ("deaf", "late: leads-3 was lost", False)):
+                                      ("deaf", "late: leads-3 was lost", False),
+                                      ("resets", "late: leads-3 was lost", True),
+                                      ("resets", "late: releases-4 stays shut", False)):
             self.assertEqual(is_excused(Trial(fault), line, {"leads-1", "keeps-2"}), expected, (fault, line))
 
     def test_the_judges_see_what_a_lost_majority_costs(self) -> None:
