@@ -96,13 +96,17 @@ enum mutant {
 	MUTANT_RENEW_EARLIER, /* a ballot for an earlier lock counts when a waiter takes up the next
 			       */
 	MUTANT_WAITER_RENEWS, /* an idempotent waiter renews the copies that it compares with */
-	MUTANT_HELD_UNCOMPARED,   /* LOCK IDEMPOTENT says "held" of what may be its own */
-	MUTANT_VOTE_UNWATCHED,    /* watchers do not look when a slot votes anew */
-	MUTANT_SHORTEN_TWICE,     /* a new value that is written once more shortens again */
-	MUTANT_SHORTEN_UNDERCUTS, /* a master takes a new value with SHORTEN after an EXTEND */
-	MUTANT_SHORTEN_OLDER,     /* ... or one of the first release is asked to */
-	MUTANT_SHORTEN_HASTY,     /* a SHORTEN does not wait for slower masters */
-	MUTANT_EXTEND_UNDECIDED,  /* NOTOWNER because of half a write */
+	MUTANT_WAITER_CHOOSY, /* a waiter does not extend copies that are enough for a repair */
+	MUTANT_ADOPTER_HIDES, /* a head that extends keeps the next waiter from comparing */
+	MUTANT_ADOPTER_TICKETLESS, /* an idempotent waiter takes no ticket on a busy key */
+	MUTANT_OWNER_IMPATIENT,    /* the queue owner learns nothing from a late attempt */
+	MUTANT_HELD_UNCOMPARED,    /* LOCK IDEMPOTENT says "held" of what may be its own */
+	MUTANT_VOTE_UNWATCHED,     /* watchers do not look when a slot votes anew */
+	MUTANT_SHORTEN_TWICE,      /* a new value that is written once more shortens again */
+	MUTANT_SHORTEN_UNDERCUTS,  /* a master takes a new value with SHORTEN after an EXTEND */
+	MUTANT_SHORTEN_OLDER,      /* ... or one of the first release is asked to */
+	MUTANT_SHORTEN_HASTY,      /* a SHORTEN does not wait for slower masters */
+	MUTANT_EXTEND_UNDECIDED,   /* NOTOWNER because of half a write */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */
 	MUTANT_RELEASE_SLOW,      /* it is first repeated after T_att */

@@ -415,6 +415,22 @@ static void test_idempotent_lock_passes_the_line(void **state)
 	}
 }
 
+/* Danger: it takes the extension of its own earlier request for an attempt, skips the comparison,
+ * and waits behind its own lock. */
+static void test_idempotent_lock_passes_a_head_that_adopts(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "x", 60000);
+	fixture_delay_reply(f, 0, 2, MSG_EXTEND);
+	uint64_t gone = fixture_lock_idempotent(f, 2, "k", "x", 60000, 30000);
+	(void)fixture_lock_wait(f, 2, "k", "w", 10000, 30000);
+	fixture_cancel(f, 2, gone);
+	uint64_t again = fixture_lock_idempotent(f, 2, "k", "x", 60000, 30000);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, again), OUT_OK);
+	fixture_free(f);
+}
+
 /* The attempt whose answer was lost is still a promise: it becomes the lock, under its token. */
 static void test_idempotent_lock_adopts_a_promise(void **state)
 {
@@ -601,6 +617,7 @@ int main(void)
 		cmocka_unit_test(test_idempotent_lock_finds_its_own),
 		cmocka_unit_test(test_idempotent_lock_does_not_call_its_own_held),
 		cmocka_unit_test(test_idempotent_lock_passes_the_line),
+		cmocka_unit_test(test_idempotent_lock_passes_a_head_that_adopts),
 		cmocka_unit_test(test_idempotent_lock_adopts_a_promise),
 		cmocka_unit_test(test_idempotent_lock_survives_its_first_attempt),
 		cmocka_unit_test(test_idempotent_lock_gone_meanwhile_is_a_new_one),

@@ -11,17 +11,23 @@
 
 enum { LEASE_MS = 3000, WAIT_MS = 60000, PAUSE_MS = 250 };
 
-/* The others are no majority without the masters that have the promise: 2, and 3 of five. */
-static struct fixture *leave_a_promise(unsigned masters)
+/* Masters 2 to @last have the promise. */
+static struct fixture *leave_promises(unsigned masters, unsigned last)
 {
 	struct fixture *f = fixture_new(masters, NULL);
-	for (unsigned id = (masters + 3) / 2; id <= masters; id++)
+	for (unsigned id = last + 1; id <= masters; id++)
 		fixture_lose(f, 1, id, MSG_TRYLOCK);
 	fixture_lose_reply(f, 0, 1, MSG_TRYLOCK);
 	(void)fixture_lock(f, 1, "k", "x", LEASE_MS);
 	fixture_crash(f, 1);
 	f->n_rules = 0;
 	return f;
+}
+
+/* Too few for a repair. The other masters are no majority without them. */
+static struct fixture *leave_a_promise(unsigned masters)
+{
+	return leave_promises(masters, (masters + 1) / 2);
 }
 
 /* Repeats at @node until the client has the lock, or @rival has (0: none). */
@@ -72,6 +78,23 @@ static void it_stays_a_promise(void **state)
 	fixture_free(f);
 }
 
+/* Danger: they stay promises, so the third master repairs nothing, and the key is shut. */
+static void two_copies_of_four_become_the_lock(void **state)
+{
+	for (unsigned node = 2; node <= 4; node++) {
+		struct fixture *f = leave_promises(4, 3);
+		uint64_t tag = 0;
+		for (unsigned ms = 0; ms < LEASE_MS - PAUSE_MS && !fixture_is_ok(f, tag);
+			ms += PAUSE_MS) {
+			if (tag == 0 || fixture_result(f, tag) != NULL)
+				tag = fixture_lock_idempotent(f, node, "k", "x", LEASE_MS, WAIT_MS);
+			fixture_run_ms(f, PAUSE_MS);
+		}
+		assert_true(fixture_is_ok(f, tag));
+		fixture_free(f);
+	}
+}
+
 /* Danger: the waiter is told of a lease that only its comparison has asked for. */
 static void waiter_that_finds_its_lock_gets_the_whole_lease(void **state)
 {
@@ -92,6 +115,7 @@ int main(void)
 		cmocka_unit_test(repeated_waiter_does_not_renew_it),
 		cmocka_unit_test(nor_does_one_behind_a_rival),
 		cmocka_unit_test(it_stays_a_promise),
+		cmocka_unit_test(two_copies_of_four_become_the_lock),
 		cmocka_unit_test(waiter_that_finds_its_lock_gets_the_whole_lease),
 	};
 	return cmocka_run_group_tests_name("lone_copy", tests, NULL, NULL);

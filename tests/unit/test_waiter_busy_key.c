@@ -17,6 +17,7 @@ enum client_state { IDLE, WAITS, HOLDS, RELEASES };
 struct client {
 	unsigned node, hold_ms;
 	char name; /* of its key */
+	bool idempotent;
 	enum client_state state;
 	char key[8];
 	uint64_t tag;
@@ -38,7 +39,9 @@ static void client_step(struct fixture *f, struct client *c, unsigned now_ms)
 {
 	const char value[] = {(char)('0' + c->node), '\0'};
 	assert_in_range(now_ms - c->state_ms, 0, PATIENCE_MS);
-	if (c->state == IDLE)
+	if (c->state == IDLE && c->idempotent)
+		c->tag = fixture_lock_idempotent(f, c->node, c->key, value, 10000, 60000);
+	else if (c->state == IDLE)
 		c->tag = fixture_lock_wait(f, c->node, c->key, value, 10000, 60000);
 	else if (c->state == HOLDS && now_ms - c->state_ms >= c->hold_ms)
 		c->tag = fixture_release(f, c->node, c->key, value);
@@ -48,7 +51,7 @@ static void client_step(struct fixture *f, struct client *c, unsigned now_ms)
 	c->state_ms = now_ms;
 }
 
-static void all_are_served(unsigned far_ms, unsigned owner, struct client *clients, unsigned n)
+static struct fixture *set_up(unsigned far_ms, unsigned owner, struct client *clients, unsigned n)
 {
 	struct fixture *f = fixture_new(MASTERS, NULL);
 	for (unsigned a = 1; a <= MASTERS; a++)
@@ -56,18 +59,29 @@ static void all_are_served(unsigned far_ms, unsigned owner, struct client *clien
 			f->way_ms[a][b] = a == FAR || b == FAR ? far_ms : 1;
 	for (unsigned i = 0; i < n; i++)
 		choose_key(&clients[i], owner);
-	for (unsigned i = 0; i < 10; i++) { /* the nodes get used to the distances */
-		(void)fixture_lock(f, 1, clients->key, "near", 700);
-		fixture_run_ms(f, 150);
-		(void)fixture_lock_wait(f, FAR, clients->key, "far", 400, 5000);
-		fixture_run_ms(f, 1400);
-	}
+	return f;
+}
+
+static void run(struct fixture *f, struct client *clients, unsigned n)
+{
 	for (unsigned ms = 0; ms < RUN_MS; ms++) {
 		for (unsigned i = 0; i < n; i++)
 			client_step(f, &clients[i], ms);
 		fixture_run_ms(f, 1);
 	}
 	fixture_free(f);
+}
+
+static void all_are_served(unsigned far_ms, unsigned owner, struct client *clients, unsigned n)
+{
+	struct fixture *f = set_up(far_ms, owner, clients, n);
+	for (unsigned i = 0; i < 10; i++) { /* the nodes get used to the distances */
+		(void)fixture_lock(f, 1, clients->key, "near", 700);
+		fixture_run_ms(f, 150);
+		(void)fixture_lock_wait(f, FAR, clients->key, "far", 400, 5000);
+		fixture_run_ms(f, 1400);
+	}
+	run(f, clients, n);
 }
 
 static struct client client(unsigned node, char name, unsigned hold_ms)
@@ -79,6 +93,25 @@ static void far_waiter_takes_a_ticket_although_each_attempt_sees_an_end(void **s
 {
 	struct client all[] = {client(FAR, 'k', 20), client(1, 'k', 20), client(2, 'k', 20)};
 	all_are_served(15, 1, all, 3);
+}
+
+static void idempotent_far_waiter_takes_a_ticket_too(void **state)
+{
+	for (unsigned owner = 1; owner <= MASTERS; owner++) {
+		struct client all[] = {
+			client(FAR, 'k', 20), client(1, 'k', 20), client(2, 'k', 20)};
+		all->idempotent = true;
+		all_are_served(15, owner, all, 3);
+	}
+}
+
+/* The key is busy from the start, so each attempt of the far node comes too late. */
+static void owner_learns_of_a_far_node_that_has_never_won(void **state)
+{
+	for (unsigned far_ms = 70; far_ms <= 110; far_ms += 40) {
+		struct client all[] = {client(FAR, 'k', 500), client(1, 'k', 500)};
+		run(set_up(far_ms, 1, all, 2), all, 2);
+	}
 }
 
 static void newcomer_yields_until_the_far_waiter_has_come(void **state)
@@ -114,6 +147,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(far_waiter_takes_a_ticket_although_each_attempt_sees_an_end),
+		cmocka_unit_test(idempotent_far_waiter_takes_a_ticket_too),
+		cmocka_unit_test(owner_learns_of_a_far_node_that_has_never_won),
 		cmocka_unit_test(newcomer_yields_until_the_far_waiter_has_come),
 		cmocka_unit_test(newcomer_soon_leaves_an_owner_without_power),
 		cmocka_unit_test(owner_remembers_a_far_node_beside_quick_ones),

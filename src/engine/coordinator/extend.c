@@ -9,12 +9,6 @@ static void refused(struct engine *e, struct op *op, enum outcome outcome)
 		op_finish(e, op, outcome);
 }
 
-/* True of the first EXTEND of an idempotent lock: a write and another EXTEND follow before OK. */
-static bool is_before_write(const struct op *op)
-{
-	return op->adopting && !op->keeps_ballot && !op->renewed;
-}
-
 void extend_start(struct engine *e, struct op *op)
 {
 	uint16_t mask = masters_reachable(e, op->slot);
@@ -40,9 +34,9 @@ void extend_start(struct engine *e, struct op *op)
 		.flags = MSG_HAS_VALUE,
 		.value = op_value(e, op),
 	};
-	/* A waiter also asks where too few masters have the value for a lock. Its client repeats
-	 * after UNKNOWN, and would renew these copies for as long as another master is away. */
-	if (op->wait && is_before_write(op)) {
+	/* Too few masters may have the value for a lock. The client repeats after UNKNOWN, and
+	 * would renew these copies for as long as another master is away. */
+	if (op->compares) {
 		m.flags |= MSG_COMPARE;
 		m.lease_ms = 1;
 	}
@@ -151,10 +145,15 @@ void extend_answered(struct engine *e, struct op *op)
 {
 	struct ballot uid = {0};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
+	if (op->compares && acks >= e->masters.blocking) {
+		op->compares = false; /* so many are a lock, or enough for a repair */
+		op_go(e, op, OPS_EXTEND);
+		return;
+	}
 	unsigned same = of_one_version(e, op);
 	op->prolonged |= acks > 0;
 	if (same >= e->masters.majority) {
-		if (is_before_write(op)) {
+		if (op->adopting && !op->keeps_ballot && !op->renewed) {
 			/* A RELEASE carries the ballot that it compared the value under. A client
 			 * that had no answer to one may take its lock up again before the messages
 			 * have landed, so the value gets a ballot of its own. */

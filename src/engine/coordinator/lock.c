@@ -15,7 +15,8 @@ static void wait_in_queue(struct engine *e, struct op *op)
 static bool meets_attempt(const struct engine *e, const struct queue *l, const struct op *op)
 {
 	const struct op *head = op_at(e, l->lock_head - 1);
-	return head->state != OPS_LOCK_PARKED && bytes_eq(op_value(e, head), op_value(e, op));
+	return head->state != OPS_LOCK_PARKED && !head->adopting &&
+	       bytes_eq(op_value(e, head), op_value(e, op));
 }
 
 void lock_start(struct engine *e, struct op *op)
@@ -44,7 +45,7 @@ void lock_start(struct engine *e, struct op *op)
 	}
 	if (behind && op->wait && op->idempotent && !meets_attempt(e, l, op)) {
 		/* It may be in line behind its own lock. */
-		op->adopting = true;
+		op->adopting = op->compares = true;
 		op_go(e, op, OPS_EXTEND);
 	} else if (behind && op->wait) {
 		wait_in_queue(e, op);
@@ -331,6 +332,7 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 {
 	if (op->idempotent && e->now.fast_ns < op->deadline_ns) {
 		op->adopting = true;
+		op->compares = !f->held_by_one && !f->promised_to_one;
 		op->renewed = false; /* what it has written before may be another lock */
 		(void)round_best_uid(e, op, VERDICT_HELD, &op->uid);
 		op_go(e, op, OPS_EXTEND);
@@ -662,14 +664,17 @@ void lock_adopted(struct engine *e, struct op *op)
 		return;
 	}
 	bool refused = outcome == OUT_NOTOWNER || outcome == OUT_NOTFOUND;
+	bool waits_on = op->wait && e->now.fast_ns < lock_wait_until_ns(e, op);
 	if (refused && op->in_queue && !queue_is_head(e, op)) {
 		wait_in_queue(e, op);
+	} else if (refused && waits_on && op->attempts >= 3) {
+		lock_park(e, op, POLL_MS * NS_PER_MS); /* on a busy key each round sees an end */
 	} else if ((outcome == OUT_NOTFOUND || (refused && op->called)) &&
 		   e->now.fast_ns < op->deadline_ns) {
 		op->state = OPS_LOCK_BACKOFF; /* it has ended meanwhile, or may have */
 		op_retry_later(e, op);
 	} else if (refused) {
-		if (op->wait && e->now.fast_ns < lock_wait_until_ns(e, op))
+		if (waits_on)
 			lock_park(e, op, POLL_MS * NS_PER_MS);
 		else
 			give_up(e, op, OUT_HELD);

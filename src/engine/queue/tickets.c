@@ -207,6 +207,19 @@ bool ticket_is_woken(const struct engine *e, uint64_t hash, struct bytes key, ui
 	return false;
 }
 
+/* Note that @node has taken so long from a TURN to its attempt. */
+static void note_time(struct engine *e, uint8_t node, uint64_t took_ns)
+{
+	uint64_t most_ns = e->attempt_ns / WAKE_MOST_PART / WAKE_TIMES;
+	took_ns = took_ns < most_ns ? took_ns : most_ns;
+	if (took_ns > e->tickets.come_ns) {
+		e->tickets.come_ns = took_ns;
+		e->tickets.slowest = node;
+	} else if (node == e->tickets.slowest || !e->masters.linked[e->tickets.slowest]) {
+		e->tickets.come_ns -= (e->tickets.come_ns - took_ns) / 8;
+	}
+}
+
 void queue_key_granted(struct engine *e, uint64_t hash, struct bytes key, uint8_t node)
 {
 	struct ticket *t = ticket_find(e, hash, key, node);
@@ -214,16 +227,20 @@ void queue_key_granted(struct engine *e, uint64_t hash, struct bytes key, uint8_
 	 * 73000218). */
 	if (t == NULL || t->state == TICKET_WAITS || t->state == TICKET_PROMISED)
 		return;
-	uint64_t took_ns = e->now.slow_ns - t->woken_ns, most_ns = e->attempt_ns / WAKE_MOST_PART;
-	took_ns = took_ns < most_ns / WAKE_TIMES ? took_ns : most_ns / WAKE_TIMES;
-	if (took_ns > e->tickets.come_ns) {
-		e->tickets.come_ns = took_ns;
-		e->tickets.slowest = node;
-	} else if (node == e->tickets.slowest || !e->masters.linked[e->tickets.slowest]) {
-		e->tickets.come_ns -= (e->tickets.come_ns - took_ns) / 8;
-	}
+	note_time(e, node, e->now.slow_ns - t->woken_ns);
+	t->was_late = false;
 	t->state = TICKET_PROMISED;
 	due_at(e, t, e->now.slow_ns + e->attempt_ns);
+}
+
+/* On a busy key each attempt of a far node would come after the next waiter's. */
+void ticket_refused(struct engine *e, uint64_t hash, struct bytes key, uint8_t node)
+{
+	struct ticket *t = ticket_find(e, hash, key, node);
+	if (t == NULL || !t->was_late)
+		return;
+	t->was_late = false;
+	note_time(e, node, patience_ns(e));
 }
 
 /* Only what is a lock says when it ends: a promise that is given up wakes nobody. Nor does a
@@ -398,6 +415,7 @@ static void ticket_due(struct engine *e, struct ticket *t)
 	} else if (t->state == TICKET_WOKEN) {
 		/* It does not come: the next one may. Or its TURN was lost. */
 		t->state = TICKET_PASSED;
+		t->was_late = true;
 		e->tickets.mute[t->node] = true;
 		due_at(e, t, e->now.slow_ns + NS_PER_MS + repeat_load_ns(e));
 		ticket_wake_next(e, t->hash, ticket_key(e, t));

@@ -96,6 +96,7 @@ struct op {
 	bool in_waiting; /* EV_CANCEL may name it */
 	bool in_queue;   /* in the list of waiters, or of those who watch */
 	bool adopting;   /* LOCK IDEMPOTENT in its EXTEND */
+	bool compares;   /* ... which changes nothing until a blocking set has shown its value */
 	bool renewed;    /* ... it has written the value under a ballot of its own */
 	bool has_waited; /* LOCK WAIT: it has been queued or parked */
 	bool in_run;

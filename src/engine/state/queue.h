@@ -46,8 +46,8 @@ enum ticket_state {
 	TICKET_FREE,
 	TICKET_WAITS,
 	TICKET_WOKEN,    /* its node has been sent TURN */
-	TICKET_PASSED,   /* its node did not try in time. It is not woken again for T_att, unless
-			  * the lock ends once more */
+	TICKET_PASSED,   /* its node did not try in time. For a moment it is woken only if the lock
+			  * ends once more */
 	TICKET_PROMISED, /* its waiter has the promise of this master. The ticket waits again if
 			  * the attempt fails, or is dropped after T_att */
 };
@@ -66,6 +66,7 @@ struct ticket {
 	uint8_t state;
 	uint8_t tries; /* looks in a row at a key whose end this master would not notice */
 	uint8_t lost;  /* tickets.lost of the node when it asked */
+	bool was_late; /* it has been passed over, and its node has not tried since */
 	bool listed;   /* to be woken at the end of this step */
 };
 
