@@ -331,7 +331,7 @@ static void send_vote(
 	if (e->queues.map.count + e->tickets.used != 0 && m->type == MSG_RELEASE &&
 		reply->verdict == VERDICT_ACK && newcomers_must_yield(e, hash, m->key, to))
 		reply->flags |= MSG_WAITED;
-	if (e->tickets.used != 0 && m->type == MSG_TRYLOCK && reply->verdict != VERDICT_ACK)
+	if (e->tickets.used != 0 && m->type == MSG_TRYLOCK && reply->verdict == VERDICT_HELD)
 		ticket_refused(e, hash, m->key, to);
 	send_node(e, to, reply);
 }

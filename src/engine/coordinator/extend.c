@@ -147,6 +147,7 @@ void extend_answered(struct engine *e, struct op *op)
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
 	if (op->compares && acks >= e->masters.blocking) {
 		op->compares = false; /* so many are a lock, or enough for a repair */
+		op->uid = uid;
 		op_go(e, op, OPS_EXTEND);
 		return;
 	}

@@ -45,7 +45,8 @@ void ticket_wake_next(struct engine *e, uint64_t hash, struct bytes key);
 /* The same; or verify the lock of this master, for the others may have none. */
 void ticket_remind(struct engine *e, uint64_t hash, struct bytes key);
 void queue_key_granted(struct engine *e, uint64_t hash, struct bytes key, uint8_t node);
-/* This master has refused a TRYLOCK of @node. If that came too late for its turn, wait longer. */
+/* This master has said HELD to a TRYLOCK of @node. If that came too late for its turn, wait longer.
+ */
 void ticket_refused(struct engine *e, uint64_t hash, struct bytes key, uint8_t node);
 /* The lock has ended, and a waiter before @op was woken: look soon whether this master has the next
  * lock. */

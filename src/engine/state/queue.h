@@ -66,7 +66,7 @@ struct ticket {
 	uint8_t state;
 	uint8_t tries; /* looks in a row at a key whose end this master would not notice */
 	uint8_t lost;  /* tickets.lost of the node when it asked */
-	bool was_late; /* it has been passed over, and its node has not tried since */
+	bool was_late; /* it has been passed over, and no attempt has told of the cause yet */
 	bool listed;   /* to be woken at the end of this step */
 };
 
