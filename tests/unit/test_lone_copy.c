@@ -100,6 +100,7 @@ static void waiter_that_finds_its_lock_gets_the_whole_lease(void **state)
 {
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_ok(f, 1, "k", "x", LEASE_MS);
+	(void)fixture_lock_wait(f, 2, "k", "y", LEASE_MS, WAIT_MS); /* who joins a queue compares */
 	fixture_run_ms(f, LEASE_MS - PAUSE_MS);
 	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "x", LEASE_MS, WAIT_MS);
 	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
