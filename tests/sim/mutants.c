@@ -82,6 +82,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RENEW_ONCE] = "renew-once",
 	[MUTANT_RENEW_EARLIER] = "renew-earlier",
 	[MUTANT_WAITER_RENEWS] = "waiter-renews",
+	[MUTANT_RETRY_RENEWS] = "retry-renews",
 	[MUTANT_WAITER_CHOOSY] = "waiter-choosy",
 	[MUTANT_ADOPTER_HIDES] = "adopter-hides",
 	[MUTANT_ADOPTER_TICKETLESS] = "adopter-ticketless",

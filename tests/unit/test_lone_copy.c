@@ -110,6 +110,40 @@ static void waiter_that_finds_its_lock_gets_the_whole_lease(void **state)
 	fixture_free(f);
 }
 
+/* Danger: beside a master that does not vote yet, the node repeats the extension by itself, and
+ * renews the last copy for the whole wait. */
+static void retries_do_not_renew_the_last_copy(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "x", LEASE_MS);
+	fixture_crash(f, 3);
+	fixture_restart(f, 3);
+	fixture_run_ms(f, LEASE_MS - PAUSE_MS);
+	fixture_delay(f, 1, 2, MSG_EXTEND);
+	uint64_t tag = fixture_lock_idempotent(f, 1, "k", "x", LEASE_MS, WAIT_MS);
+	fixture_run_ms(f, PAUSE_MS + 10);
+	fixture_let_go(f);
+	fixture_run_ms(f, LEASE_MS + PAUSE_MS);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_free(f);
+}
+
+/* Danger: the extension also confirms a failed attempt with that value, which waits for its ABORT.
+ */
+static void extension_names_the_instance_that_was_compared(void **state)
+{
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "k", "x", LEASE_MS);
+	fixture_lose(f, 3, 0, MSG_TRYLOCK);
+	(void)fixture_lock(f, 3, "k", "x", LEASE_MS);
+	fixture_lose(f, 3, 0, MSG_READ); /* a verification would hide it */
+	(void)fixture_lock_wait(f, 2, "k", "y", LEASE_MS, WAIT_MS);
+	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "x", LEASE_MS, WAIT_MS);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	assert_int_equal(fixture_outcome(f, fixture_read(f, 3, "k", false)), OUT_NULL);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -118,6 +152,8 @@ int main(void)
 		cmocka_unit_test(it_stays_a_promise),
 		cmocka_unit_test(two_copies_of_four_become_the_lock),
 		cmocka_unit_test(waiter_that_finds_its_lock_gets_the_whole_lease),
+		cmocka_unit_test(retries_do_not_renew_the_last_copy),
+		cmocka_unit_test(extension_names_the_instance_that_was_compared),
 	};
 	return cmocka_run_group_tests_name("lone_copy", tests, NULL, NULL);
 }

@@ -88,6 +88,13 @@ static void finish_write(struct engine *e, struct op *op)
 	op_prepare(e, op, GOAL_EXTEND);
 }
 
+/* A waiter retries for its whole wait, and must not renew too few copies meanwhile. */
+static void retry_later(struct engine *e, struct op *op, unsigned acks)
+{
+	op->compares |= op->adopting && op->wait && acks < e->masters.blocking;
+	op_retry_later(e, op);
+}
+
 /* A majority has to say so, not only a blocking set, which is smaller where their number is even: a
  * majority of the next configuration might do without it, and have granted the lock already
  * (protocol.md 2.10; simulator, seed 3001877, drill members). */
@@ -122,7 +129,7 @@ static void not_extended(struct engine *e, struct op *op, struct ballot uid, uns
 	else if (absent + other - unsure >= enough)
 		refused(e, op, OUT_NOTOWNER);
 	else if (round_is_early(e, op))
-		op_retry_later(e, op);
+		retry_later(e, op, acks);
 	else if (all_in)
 		refused(e, op, OUT_UNKNOWN);
 }
