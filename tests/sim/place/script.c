@@ -73,7 +73,8 @@ static enum op_kind kind_of(enum deed what)
 
 static void ask_for_lock(struct world *w, struct client *c, struct call *call, const struct act *a)
 {
-	bool again = c->maybe_locked && !c->gone_release && c->value != 0 && c->key == a->key;
+	bool unclear = c->maybe_locked || c->refusal == OUT_UNKNOWN;
+	bool again = unclear && !c->gone_release && c->value != 0 && c->key == a->key;
 	if (a->what != REPEAT)
 		c->belief.token = 0;
 	call->ttl_ms = a->ttl;
