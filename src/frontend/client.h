@@ -358,6 +358,8 @@ bool presence_hold(struct shard *s, struct call *call, const struct result *r);
 void presence_forget(struct call *call);
 /* It has not been heard for so long that its machine may be gone. */
 bool presence_doubted(const struct shard *s, const struct client_conn *conn);
+/* That may be so before the engine wants a receipt for a wait that begins now. */
+bool presence_doubted_soon(const struct shard *s, const struct client_conn *conn);
 /* Close the connections of this thread that wait for such a key, if their machines are gone. */
 void presence_sweep_key(struct clients *c, uint8_t awaited_key);
 void presence_leave(struct clients *c, struct client_conn *conn);

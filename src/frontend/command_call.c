@@ -208,7 +208,7 @@ void op_launch(struct shard *s, struct call *call, struct event *ev)
 	 * granted to a command that has waited behind another one, if its machine has gone
 	 * meanwhile. */
 	op->receipt = op->kind == OP_LOCK && op->wait &&
-		      (call->shard != s->cfg.index || presence_doubted(s, call->conn));
+		      (call->shard != s->cfg.index || presence_doubted_soon(s, call->conn));
 	if (s->cfg.log_locks != NULL)
 		lock_log_begin(s, call, op);
 	if (call->shard == s->cfg.index)
@@ -334,7 +334,7 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	}
 	/* What the log is told is kept with the call, and so is a grant that is held back. */
 	bool at_once = shard == s->cfg.index && options.note == NULL && s->cfg.log_locks == NULL &&
-		       !(waits && presence_doubted(s, conn));
+		       !(waits && presence_doubted_soon(s, conn));
 	if (at_once) {
 		const struct call *next = next_call(rq->c);
 		if (next == NULL)
@@ -742,9 +742,9 @@ bool async_cancel(struct shard *s, struct client_conn *conn, uint64_t id)
 
 void async_cancel_all(struct shard *s, struct client_conn *conn)
 {
-	/* Who leaves a line may give the lock to another wait of this connection. */
+	/* The last one first: a grant that is taken back would go to the next wait. */
 	while (!list_empty(&conn->in_line))
-		leave_line(s, container_of(conn->in_line.next, struct call, in_conn));
+		leave_line(s, container_of(conn->in_line.prev, struct call, in_conn));
 }
 
 void calls_abandon(struct shard *s, struct client_conn *conn)

@@ -178,6 +178,8 @@ static bool fail_limit(struct request *rq)
 	else if (c->observers + n > c->calls_max / 4)
 		resp_error(rq->out, "LIMIT %u observers on this thread; retry later",
 			c->calls_max / 4);
+	else if (n > 0 && c->calls_max - c->calls_used < n + c->calls_max / WAITS_SPARE)
+		(void)fail_in_flight(rq);
 	else
 		return false;
 	return true;

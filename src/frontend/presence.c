@@ -158,6 +158,11 @@ bool presence_doubted(const struct shard *s, const struct client_conn *conn)
 	return s->now.mclk - conn->heard_mclk >= ALIVE_MS * MS;
 }
 
+bool presence_doubted_soon(const struct shard *s, const struct client_conn *conn)
+{
+	return s->now.mclk - conn->heard_mclk + RECEIPT_LATE_MS * MS >= ALIVE_MS * MS;
+}
+
 bool presence_hold(struct shard *s, struct call *call, const struct result *r)
 {
 	struct held *h = malloc(sizeof *h);

@@ -217,6 +217,8 @@ static void test_waits_leave_calls_for_others(void **state)
 	expect_start(x, "-LIMIT ");
 	say(x, "LOCK key v 100 WAIT 1000");
 	expect_start(x, "-LIMIT ");
+	say(x, "OBSERVE key");
+	expect_start(x, "-LIMIT ");
 	w.next = granted;
 	say(x, with("EXTEND $ v 100", key_of(0, "k")));
 	expect_start(x, "%");

@@ -176,6 +176,22 @@ static void test_ending_broken_connection_leaves_its_lines(void **state)
 	assert_true(x->close_wanted);
 }
 
+/* Danger: the grant of its first wait is taken back, and goes to its second one for a whole lease.
+ */
+static void test_ending_connection_leaves_its_first_place_last(void **state)
+{
+	struct wire *x = dial(0);
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	say(x, "HELLO 3");
+	say(x, with("LOCK $ a 10 WAIT 1000 ASYNC", key));
+	uint64_t first = op_on(key)->op.tag;
+	say(x, with("LOCK $ b 10 WAIT 1000 ASYNC", key));
+	say(x, "QUIT");
+	assert_int_equal(w.cancelled, 2);
+	assert_int_equal(w.cancel_tag, first);
+}
+
 /* ---- by a loss of power: nothing is heard any more ---- */
 
 /* A wait of 3 seconds ends with a grant, and the client's machine was heard @silent_ms ago. */
@@ -469,6 +485,25 @@ static void test_ending_kept_input_is_no_sign_of_life(void **state)
 	assert_int_equal(w.taken, 0);
 }
 
+/* Danger: neither the time before it begins nor its own wait is long enough to raise a doubt. */
+static void test_ending_silence_counts_from_the_request(void **state)
+{
+	struct wire *x = dial(0);
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	say(x, with("LOCK $ a 100 WAIT 1900", key));
+	say(x, with("LOCK $ b 100 WAIT 100000", key));
+	pass_ms(1900);
+	complete(key, (struct result){.outcome = OUT_NULL});
+	turns(2);
+	forget(x);
+	pass_ms(1900);
+	x->silent_ns = UINT64_C(3800) * 1000000;
+	complete(key, granted);
+	turns(2);
+	expect(x, "");
+}
+
 /* ---- by CLIENT KILL ---- */
 
 static void test_ending_killed_client_is_answered(void **state)
@@ -687,7 +722,9 @@ int main(void)
 		TEST(test_ending_killed_suspect_gives_its_grant_back),
 		TEST(test_ending_silent_waiter_has_time_to_be_heard),
 		TEST(test_ending_kept_input_is_no_sign_of_life),
+		TEST(test_ending_silence_counts_from_the_request),
 		TEST(test_ending_broken_connection_leaves_its_lines),
+		TEST(test_ending_connection_leaves_its_first_place_last),
 		TEST(test_ending_node_parts_from_a_busy_client),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
