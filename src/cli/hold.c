@@ -55,7 +55,7 @@ static void write_unsaid(struct hold *h)
 }
 
 /* The client's thread extends the lock while a write blocks. So if stderr is full, the last line
- * waits until the lock is given back. */
+ * waits until the program ends. */
 static void say_of(struct hold *h, const char *subject, const char *what, const char *why)
 {
 	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -145,6 +145,17 @@ static void unblock_all(struct hold *h)
 	while (sigtimedwait(&silenced, NULL, &at_once) > 0)
 		;
 	(void)sigprocmask(SIG_SETMASK, &h->mask_before, NULL);
+}
+
+/* A signal ends the wait for room in stderr. */
+static void say_last_words(struct hold *h)
+{
+	sigset_t mask = h->mask_before;
+
+	sigaddset(&mask, SIGPIPE);
+	sigaddset(&mask, SIGTTOU);
+	(void)sigprocmask(SIG_SETMASK, &mask, NULL);
+	write_unsaid(h);
 }
 
 /* One that is ignored (nohup) stays so, for us and for the command. */
@@ -411,33 +422,50 @@ static int serve(struct hold *h)
 	}
 }
 
-int hold_run(const struct hold_wish *w, bool *ret_again)
+/* Take the lock, run the command, give the lock back. */
+static int serve_term(struct hold *h)
 {
-	static struct hold h;
+	bool has_led = h->lost;
 
-	h = (struct hold){
-		.wish = w, .margin_ns = w->margin_ns, .grace_ns = w->grace_ms * NS_PER_MS};
-	*ret_again = false;
-	h.alarm_fd = alarm_open();
-	int r = h.alarm_fd < 0 ? h.alarm_fd : open_signals(&h);
-	if (r == 0)
-		r = holder_start(&h.holder, &w->lock, instant_now());
+	h->phase = PHASE_SEEKS;
+	h->lost = h->resumes = false;
+	h->why_shown[0] = '\0';
+	int r = holder_start(&h->holder, &h->wish->lock, instant_now());
 	if (r == -EINVAL) {
 		fprintf(stderr, "locker: --node: '%.128s' is no list of HOST:PORT\n",
-			w->lock.nodes);
+			h->wish->lock.nodes);
 		return STATUS_RUN_USAGE;
 	}
 	if (r < 0)
+		return fail_to_start(h, r);
+	h->holder.has_led = has_led;
+	int status = serve(h);
+	if (!holder_end(&h->holder) && !h->lost)
+		say(h, "may stay held until its lease ends", "no node has confirmed the release");
+	return status;
+}
+
+int hold_run(const struct hold_wish *w, bool stands_again)
+{
+	static struct hold h;
+	int status;
+
+	h = (struct hold){
+		.wish = w, .margin_ns = w->margin_ns, .grace_ns = w->grace_ms * NS_PER_MS};
+	h.alarm_fd = alarm_open();
+	int r = h.alarm_fd < 0 ? h.alarm_fd : open_signals(&h);
+	if (r < 0)
 		return fail_to_start(&h, r);
-	int status = serve(&h);
-	if (!holder_end(&h.holder) && !h.lost)
-		say(&h, "may stay held until its lease ends", "no node has confirmed the release");
-	write_unsaid(&h);
+	/* Signals stay blocked between two terms: the first process of a container would lose them.
+	 */
+	do
+		status = serve_term(&h);
+	while (stands_again && h.lost && !h.told_to_end);
+	say_last_words(&h);
 	unblock_all(&h);
 	close(h.signal_fd);
 	close(h.alarm_fd);
 	if (status == 128 + SIGINT)
 		pass_on_ctrl_c(&h);
-	*ret_again = h.lost && !h.told_to_end;
 	return status;
 }

@@ -19,6 +19,6 @@ struct hold_wish {
 };
 
 /* Take the lock, run the command, give the lock back. An exit status; with a signal while it still
- * waits for the lock it does not return. *ret_again: the lock was lost, and nobody has asked for
- * the end. */
-int hold_run(const struct hold_wish *w, bool *ret_again);
+ * waits for the lock it does not return. @stands_again: all begins anew when the lock is lost,
+ * unless a signal has asked for the end. */
+int hold_run(const struct hold_wish *w, bool stands_again);

@@ -13,6 +13,7 @@
 enum {
 	TIMEOUT_MAX_MS = 12 * 3600 * 1000,
 	WAIT_SLICE_MS = 3600000,
+	REFUSED_MS = 2000,  /* between two logins of a candidate that is refused */
 	PAUSE_MS = 250,     /* when no node could help; and up to twice as long */
 	RIVALS_MAX = 8,     /* how often it gives way to others who ask at the same time */
 	RELEASE_MS = 2000,  /* for giving the lock back */
@@ -102,6 +103,14 @@ static bool is_hopeless(enum locker_outcome outcome, const char *message)
 	return outcome == LOCKER_REFUSED || outcome == LOCKER_USAGE;
 }
 
+/* A refusal at the start is a mistake in the options. Later a password or a certificate is most
+ * likely being replaced. */
+static bool outlasts_refusal(const struct holder *h)
+{
+	return h->options.wait_ms == WAIT_FOREVER &&
+	       (h->has_led || elapsed_ns(h->begun) / NS_PER_MS / 2 > h->options.timeout_ms);
+}
+
 static void take_reply(struct holder *h, enum locker_outcome outcome, const char *message)
 {
 	bool said = outcome < LOCKER_CONNECT; /* by a node */
@@ -124,7 +133,9 @@ static void take_reply(struct holder *h, enum locker_outcome outcome, const char
 	(void)snprintf(h->why, sizeof h->why, "%s%s%s", named ? locker_outcome_word(outcome) : "",
 		named && *message ? " " : "",
 		*message ? message : locker_outcome_sentence(outcome));
-	if (wait_left_ms(h) > 0 && !is_hopeless(outcome, message))
+	if (outcome == LOCKER_REFUSED && outlasts_refusal(h))
+		pause_for(h, REFUSED_MS);
+	else if (wait_left_ms(h) > 0 && !is_hopeless(outcome, message))
 		pause_for(h, PAUSE_MS + random() % PAUSE_MS);
 	else
 		h->state = HOLDER_REFUSED;

@@ -40,6 +40,7 @@ struct holder {
 	struct locker_client *client;
 	struct locker_lock *lock;
 	struct instant begun;
+	bool has_led; /* set by a candidate that stands again */
 	enum holder_state state;
 	struct lease lease; /* HOLDER_HOLDS: as it was at the last look */
 	char value[LOCKER_VALUE_MAX_BYTES + 1];

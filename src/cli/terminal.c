@@ -174,6 +174,9 @@ static bool await_leaderless(struct terminal *t, pid_t foreground)
 
 bool terminal_follow_stop(struct terminal *t, int number)
 {
+	/* Some editors catch Ctrl-Z, and then stop themselves. */
+	if (t->fd >= 0 && number == SIGSTOP && tcgetpgrp(t->fd) == t->group)
+		number = SIGTSTP;
 	if (t->fd < 0 || (number != SIGTSTP && number != SIGTTIN && number != SIGTTOU))
 		return false;
 	pid_t foreground = tcgetpgrp(t->fd);

@@ -399,6 +399,21 @@ class Contention(Runs, ClusterCase):
             self.assertTrue(said.read().endswith(b"locker: /nosuch: command not found\n"))
         self.assertEqual(process.wait(60), NOT_FOUND)
 
+    def test_a_full_stderr_holds_up_no_candidate(self) -> None:
+        """Danger: it waits in a write between two terms, where no signal ends it."""
+        _, ours = self.full_pipe()
+        process = self.spawn("elect", self.key, "--ttl", "3s", "--", "sh", "-c", "echo $LOCKER_TOKEN; exec sleep 50",
+                             stderr=ours)
+        os.close(ours)
+        with self.cluster[1].client() as client:
+            client.cmd("BREAK", self.key, "TOKEN", int(process.stdout.readline()))
+        self.assertTrue(select.select([process.stdout], [], [], 30)[0], "no second term")
+
+        def ends() -> bool:
+            process.terminate()  # the first one ends the command
+            return process.poll() is not None
+        eventually(ends, "a signal ends it")
+
     def test_stderr_is_closed(self):
         """The signal for that is no reason to end before the command, nor to hide why."""
         theirs, ours = os.pipe()

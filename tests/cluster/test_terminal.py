@@ -106,6 +106,11 @@ class Jobs(ClusterCase):
         """timeout(1) ignores SIGTTIN."""
         self.assert_is_one_job(self.locked(f"timeout --foreground 100 {ECHO}"))
 
+    def test_the_command_answers_ctrl_z_with_sigstop(self) -> None:
+        """As editors do. Danger: the terminal is frozen, and the lock is extended for ever."""
+        stops = "signal.signal(signal.SIGTSTP, lambda *_: os.kill(0, signal.SIGSTOP)); print("
+        self.assert_is_one_job(self.locked(ECHO.replace("print(", stops, 1)))
+
     def test_ctrl_c_ends_the_script_of_a_command_that_reads_nothing(self) -> None:
         terminal = self.terminal()
         terminal.type(shlex.join(["bash", "-c", self.locked(SLEEP) + "; true"]) + "\n", "running\r\n")

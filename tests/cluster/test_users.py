@@ -6,6 +6,7 @@ Environment, beside the harness': LIBRARY_PROGRAMS and NPM_CLIENTS, as in test_o
 import hashlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -218,6 +219,28 @@ class Program(Guarded):
         first = int(candidate.stdout.readline())
         with node.client() as ops:
             ops.cmd("BREAK", "deploy:chief", "TOKEN", first)
+        self.assertGreater(int(candidate.stdout.readline() or 0), first)
+        candidate.terminate()
+        candidate.communicate(timeout=60)
+
+    def test_a_candidate_outlasts_a_new_password_file(self) -> None:
+        """Danger: it exits for good because the file is empty for a moment. At the start that is a mistake."""
+        node = self.cluster()[1]
+        secret = pathlib.Path(self.path + ".secret")
+        words = ("--timeout", "1s", "--user", "kit", "--passfile", str(secret), "elect", "deploy:chief", "--ttl", "3s",
+                 "--", "sh", "-c", "echo $LOCKER_TOKEN; exec sleep 600")
+        secret.write_text("wrong", encoding="ascii")
+        self.assertEqual(self.locker(node, *words).returncode, 124)
+        secret.write_text(KIT, encoding="ascii")
+        candidate = subprocess.Popen([LOCKER_CLI, "--node", node.address, *words], stdout=subprocess.PIPE,
+                                     stderr=subprocess.PIPE)
+        self.addCleanup(put_away, candidate)
+        first = int(candidate.stdout.readline())
+        secret.write_text("", encoding="ascii")
+        with node.client() as ops:
+            ops.cmd("BREAK", "deploy:chief", "TOKEN", first)
+        self.assertIn(b"still waiting", next(line for line in candidate.stderr if b"password" in line))
+        secret.write_text(KIT, encoding="ascii")
         self.assertGreater(int(candidate.stdout.readline() or 0), first)
         candidate.terminate()
         candidate.communicate(timeout=60)
