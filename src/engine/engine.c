@@ -229,12 +229,21 @@ static void on_op(struct engine *e, const struct op_request *r)
 		op_keep(op);
 }
 
+/* What is under way gets the time of an operation without a wait. */
+static void end_wait(const struct engine *e, struct op *op)
+{
+	uint64_t end_ns = e->now.fast_ns + e->cfg.op_timeout_ms * NS_PER_MS;
+	if (op->deadline_ns > end_ns)
+		op->deadline_ns = end_ns;
+}
+
 static void on_cancel(struct engine *e, uint64_t tag)
 {
 	struct op *op = op_waiting(e, tag);
 	if (op == NULL || op->orphan)
 		return;
 	op->orphan = true;
+	end_wait(e, op);
 	if (op->state == OPS_WATCH)
 		op_free(e, op);
 	else
@@ -246,9 +255,7 @@ static void on_end_wait(struct engine *e, uint64_t tag)
 	struct op *op = op_waiting(e, tag);
 	if (op == NULL || op->orphan || op->kind == OP_OBSERVE || op->state == OPS_LOCK_GRANTED)
 		return;
-	uint64_t end_ns = e->now.fast_ns + e->cfg.op_timeout_ms * NS_PER_MS;
-	if (op->deadline_ns > end_ns)
-		op->deadline_ns = end_ns;
+	end_wait(e, op);
 	if (op->state == OPS_LOCK_PARKED || op->state == OPS_LOCK_QUEUED ||
 		op->state == OPS_LOCK_BACKOFF || op->state == OPS_WATCH)
 		op_timer(e, op, e->now.fast_ns);

@@ -97,6 +97,7 @@ enum mutant {
 			       */
 	MUTANT_WAITER_RENEWS, /* an idempotent waiter renews the copies that it compares with */
 	MUTANT_RETRY_RENEWS,  /* ... or the last copy, while a master does not vote yet */
+	MUTANT_ORPHAN_RENEWS, /* a waiter whose client has left extends until its wait ends */
 	MUTANT_WAITER_CHOOSY, /* a waiter does not extend copies that are enough for a repair */
 	MUTANT_ADOPTER_HIDES, /* a head that extends keeps the next waiter from comparing */
 	MUTANT_ADOPTER_TICKETLESS, /* an idempotent waiter takes no ticket on a busy key */

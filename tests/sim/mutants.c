@@ -83,6 +83,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RENEW_EARLIER] = "renew-earlier",
 	[MUTANT_WAITER_RENEWS] = "waiter-renews",
 	[MUTANT_RETRY_RENEWS] = "retry-renews",
+	[MUTANT_ORPHAN_RENEWS] = "orphan-renews",
 	[MUTANT_WAITER_CHOOSY] = "waiter-choosy",
 	[MUTANT_ADOPTER_HIDES] = "adopter-hides",
 	[MUTANT_ADOPTER_TICKETLESS] = "adopter-ticketless",

@@ -100,7 +100,6 @@ static void waiter_that_finds_its_lock_gets_the_whole_lease(void **state)
 {
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_ok(f, 1, "k", "x", LEASE_MS);
-	(void)fixture_lock_wait(f, 2, "k", "y", LEASE_MS, WAIT_MS); /* who joins a queue compares */
 	fixture_run_ms(f, LEASE_MS - PAUSE_MS);
 	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "x", LEASE_MS, WAIT_MS);
 	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
@@ -118,12 +117,10 @@ static void retries_do_not_renew_the_last_copy(void **state)
 	fixture_lock_ok(f, 1, "k", "x", LEASE_MS);
 	fixture_crash(f, 3);
 	fixture_restart(f, 3);
-	fixture_run_ms(f, LEASE_MS - PAUSE_MS);
-	fixture_delay(f, 1, 2, MSG_EXTEND);
+	f->way_ms[1][2] = 20; /* the copy there ends between comparison and extension */
+	fixture_run_ms(f, LEASE_MS - 50);
 	uint64_t tag = fixture_lock_idempotent(f, 1, "k", "x", LEASE_MS, WAIT_MS);
-	fixture_run_ms(f, PAUSE_MS + 10);
-	fixture_let_go(f);
-	fixture_run_ms(f, LEASE_MS + PAUSE_MS);
+	fixture_run_ms(f, LEASE_MS + 2 * PAUSE_MS);
 	assert_true(fixture_is_ok(f, tag));
 	fixture_free(f);
 }
@@ -144,6 +141,38 @@ static void extension_names_the_instance_that_was_compared(void **state)
 	fixture_free(f);
 }
 
+/* Danger: one master alone has its value. The others take over the end that each try gives it. */
+static void waiter_does_not_renew_a_lone_write(void **state)
+{
+	enum { LONG_MS = 30000 };
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_ok(f, 1, "k", "y", LONG_MS);
+	fixture_lose(f, 1, 0, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "y", "x")), OUT_UNKNOWN);
+	f->n_rules = 0;
+	f->way_ms[2][3] = f->way_ms[3][2] = 5;
+	uint64_t tag = fixture_lock_idempotent(f, 1, "k", "x", LONG_MS, 10 * LONG_MS);
+	fixture_run_ms(f, LONG_MS + 1000);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_free(f);
+}
+
+/* Danger: the node goes on extending two copies of four for the whole wait of a client that has
+ * left. */
+static void waiter_that_has_left_stops_renewing(void **state)
+{
+	struct fixture *f = fixture_new(4, NULL);
+	fixture_lock_ok(f, 1, "k", "x", LEASE_MS);
+	for (unsigned id = 3; id <= 4; id++) {
+		fixture_crash(f, id);
+		fixture_restart(f, id);
+	}
+	fixture_cancel(f, 1, fixture_lock_idempotent(f, 1, "k", "x", LEASE_MS, WAIT_MS));
+	fixture_run_ms(f, 3 * LEASE_MS);
+	assert_int_equal(fixture_outcome(f, fixture_read(f, 2, "k", false)), OUT_NULL);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -154,6 +183,8 @@ int main(void)
 		cmocka_unit_test(waiter_that_finds_its_lock_gets_the_whole_lease),
 		cmocka_unit_test(retries_do_not_renew_the_last_copy),
 		cmocka_unit_test(extension_names_the_instance_that_was_compared),
+		cmocka_unit_test(waiter_does_not_renew_a_lone_write),
+		cmocka_unit_test(waiter_that_has_left_stops_renewing),
 	};
 	return cmocka_run_group_tests_name("lone_copy", tests, NULL, NULL);
 }

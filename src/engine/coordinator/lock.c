@@ -332,7 +332,7 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 {
 	if (op->idempotent && e->now.fast_ns < op->deadline_ns) {
 		op->adopting = true;
-		op->compares = !f->held_by_one && !f->promised_to_one;
+		op->compares = op->wait;
 		op->renewed = false; /* what it has written before may be another lock */
 		(void)round_best_uid(e, op, VERDICT_HELD, &op->uid);
 		op_go(e, op, OPS_EXTEND);

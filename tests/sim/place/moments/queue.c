@@ -361,7 +361,7 @@ const struct scenario queue_moments[] = {
 		.acts = ACTS{{0, OPERATOR, DELAY, 1, 6, .leaves = N(4)},
 			{0, OPERATOR_2, DELAY, 2, 6, .leaves = N(4)}, {1, A, LOCK, 4, 200},
 			{4, OPERATOR, RESTART, 4}, {10, OPERATOR, RESTART, 3},
-			{190, A, LOCK_WAIT, 1, 200}, {192, OPERATOR, DELAY, 1, 30, .leaves = N(2)},
+			{190, A, LOCK_WAIT, 1, 200}, {194, OPERATOR, DELAY, 1, 30, .leaves = N(2)},
 			{250, B, WAITFOR, 2}, {0}}},
 	{"busy-repeat",
 		"a key changes hands at one node during each attempt of a waiter at another, "
