@@ -54,11 +54,18 @@ static void write_unsaid(struct hold *h)
 	h->unsaid[0] = '\0';
 }
 
-/* The client's thread extends the lock while a write blocks. So if stderr is full, the last line
- * waits until the program ends. */
-static void say_of(struct hold *h, const char *subject, const char *what, const char *why)
+/* The client's thread extends the lock while a write blocks. So the last line waits for room in
+ * stderr, or for the end of the program. */
+static void write_if_room(struct hold *h)
 {
 	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+
+	if (h->unsaid[0] != '\0' && poll(&room, 1, 0) != 0)
+		write_unsaid(h);
+}
+
+static void say_of(struct hold *h, const char *subject, const char *what, const char *why)
+{
 	FILE *line = fmemopen(h->unsaid, sizeof h->unsaid - 1, "w");
 
 	if (!line)
@@ -69,8 +76,7 @@ static void say_of(struct hold *h, const char *subject, const char *what, const 
 	plain_string(line, bytes_str(why));
 	fputc('\n', line);
 	(void)fclose(line);
-	if (poll(&room, 1, 0) != 0)
-		write_unsaid(h);
+	write_if_room(h);
 }
 
 static void say(struct hold *h, const char *what, const char *why)
@@ -198,6 +204,7 @@ static _Noreturn void die_of(struct hold *h, int number)
 static void suspend_waiter(struct hold *h)
 {
 	sigset_t pending;
+	bool has_led = h->holder.has_led;
 
 	holder_forget_at_least(&h->holder);
 	holder_end(&h->holder);
@@ -206,6 +213,7 @@ static void suspend_waiter(struct hold *h)
 	int r = holder_start(&h->holder, &h->wish->lock, h->holder.begun);
 	if (r < 0)
 		exit(fail_to_start(h, r));
+	h->holder.has_led = has_led;
 }
 
 static void take_signals(struct hold *h)
@@ -417,6 +425,7 @@ static int serve(struct hold *h)
 				return finish(h);
 			at_most_ns = child_ns < at_most_ns ? child_ns : at_most_ns;
 		}
+		write_if_room(h);
 		wait_for_news(h, since, at_most_ns);
 		take_signals(h);
 	}
