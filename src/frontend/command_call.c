@@ -749,7 +749,6 @@ void async_cancel_all(struct shard *s, struct client_conn *conn)
 
 void calls_abandon(struct shard *s, struct client_conn *conn)
 {
-	async_cancel_all(s, conn);
 	observers_stop(s, conn);
 	while (!list_empty(&conn->calls)) {
 		struct call *call = container_of(conn->calls.next, struct call, in_conn);
@@ -766,4 +765,5 @@ void calls_abandon(struct shard *s, struct client_conn *conn)
 			call->conn = NULL;
 		}
 	}
+	async_cancel_all(s, conn); /* these waits are the older ones */
 }

@@ -339,12 +339,12 @@ __attribute__((cold)) static void reply_outcome(struct buf *b, const struct resu
 	case OUT_UNKNOWN:
 		resp_error(b,
 			"UNKNOWN %u of %u masters %s, %u needed; it may or may not have taken "
-			"effect, repeat the same request to know",
+			"effect, repeat the same request to know%s",
 			r->answered, r->masters,
 			r->answered < r->quorum
 				? "confirmed in time"
 				: "answered, too few of them confirmed (NODES tells who votes)",
-			r->quorum);
+			r->quorum, r->kind == OP_EXTEND ? ", but only while your lease lasts" : "");
 		break;
 	case OUT_BUSY:
 		resp_error(b,

@@ -311,6 +311,11 @@ static void test_client_commands_outcomes_are_told_apart(void **state)
 			"-UNKNOWN 1 of 3 masters confirmed in time, 2 needed"},
 		{"DELIFEQ $ v", {.outcome = OUT_UNKNOWN, .answered = 2, .masters = 3, .quorum = 2},
 			"-UNKNOWN 2 of 3 masters answered, too few of them confirmed"},
+		{"EXTEND $ v 10",
+			{.outcome = OUT_UNKNOWN, .answered = 1, .masters = 3, .quorum = 2},
+			"-UNKNOWN 1 of 3 masters confirmed in time, 2 needed; it may or may not "
+			"have "
+			"taken effect, repeat the same request to know, but only while your lease"},
 		{"DELEX $ IFEQ v", {.outcome = OUT_BUSY}, "-BUSY "},
 		{"GET $", {.outcome = OUT_NOTREADY}, "-NOTREADY this node has no copy"},
 		{"EXISTS $", {.outcome = OUT_NOTREADY}, "-NOTREADY this node has no copy"},

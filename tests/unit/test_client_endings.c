@@ -192,6 +192,22 @@ static void test_ending_connection_leaves_its_first_place_last(void **state)
 	assert_int_equal(w.cancel_tag, first);
 }
 
+/* The same, with a plain wait behind it. */
+static void test_ending_closed_connection_leaves_its_first_place_last(void **state)
+{
+	struct wire *x = dial(0);
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	say(x, "HELLO 3");
+	say(x, with("LOCK $ a 10 WAIT 1000 ASYNC", key));
+	uint64_t first = op_on(key)->op.tag;
+	say(x, with("LOCK $ b 10 WAIT 1000", key));
+	client_drop(x->s, x->link.user, false);
+	turns(2);
+	assert_int_equal(w.cancelled, 2);
+	assert_int_equal(w.cancel_tag, first);
+}
+
 /* ---- by a loss of power: nothing is heard any more ---- */
 
 /* A wait of 3 seconds ends with a grant, and the client's machine was heard @silent_ms ago. */
@@ -725,6 +741,7 @@ int main(void)
 		TEST(test_ending_silence_counts_from_the_request),
 		TEST(test_ending_broken_connection_leaves_its_lines),
 		TEST(test_ending_connection_leaves_its_first_place_last),
+		TEST(test_ending_closed_connection_leaves_its_first_place_last),
 		TEST(test_ending_node_parts_from_a_busy_client),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
