@@ -100,6 +100,10 @@ static int take_wish(struct wish *ret, int n, char **words, char *why, size_t wh
 		} else if (i + 1 == n) {
 			snprintf(why, why_bytes, "%s needs a list of ids", words[i]);
 			r = -1;
+		} else if (masters ? has_masters : ret->has_replicas) {
+			snprintf(why, why_bytes, "%s is there twice: give one list, like 1,2,3",
+				words[i]);
+			r = -1;
 		} else if (masters) {
 			has_masters = true;
 			r = take_ids(words[++i], "--masters", ret->masters, MASTERS_MAX,

@@ -1,6 +1,7 @@
 /* The command line client: one command to the first node that can serve it. */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -146,8 +147,18 @@ static int run(const struct options *o, const struct request *request)
 
 	if (!client)
 		return failure;
+	bool locks = strcmp(request->command->name, "lock") == 0;
+	if (locks)
+		(void)signal(SIGPIPE, SIG_IGN);
 	ask(client, &request->words, &reply);
 	int status = report(o, request->command, &reply);
+	/* No release: the status of a pipeline may hide ours, and its script goes on as the holder.
+	 */
+	if (locks && status == STATUS_DONE && (fflush(stdout) != 0 || ferror(stdout))) {
+		perror("locker: the lock is taken, but writing its grant has failed");
+		clearerr(stdout);
+		status = STATUS_UNSURE;
+	}
 	if (request->command->gives_up && reply.answer->unsure && !request->has_token)
 		(void)fputs(
 			"locker: a try whose outcome is not known may still release a lock with "
@@ -158,32 +169,46 @@ static int run(const struct options *o, const struct request *request)
 	return status;
 }
 
+static bool is_among(const char *word, const char *const *names)
+{
+	while (*names && strcmp(word, *names) != 0)
+		names++;
+	return *names != NULL;
+}
+
 /* "--name=value" is "--name value", up to a "--". @ret has room for twice @n and a NULL; returns
- * how many there are now. */
+ * how many there are now. A switch stays whole, and so is no option. */
 static int split_options(char **ret, int n, char **words)
 {
+	static const char *const switches[] = {"--ask", "--askpass", "--help", "--idempotent",
+		"--insecure", "--json", "--once", "--quick", "--quorum", "--tls", "--version",
+		"--yes", NULL};
 	int kept = 0, i = 0;
 
 	for (; i < n && strcmp(words[i], "--") != 0; i++) {
 		char *equals = strncmp(words[i], "--", 2) == 0 ? strchr(words[i], '=') : NULL;
 
 		ret[kept++] = words[i];
-		if (equals) {
-			*equals = '\0';
+		if (!equals)
+			continue;
+		*equals = '\0';
+		if (is_among(words[i], switches))
+			*equals = '=';
+		else
 			ret[kept++] = equals + 1;
-		}
 	}
 	while (i < n)
 		ret[kept++] = words[i++];
 	return kept;
 }
 
-/* Help ends with status 0, which a script takes for a lock. So behind the key of such a command -h
+/* Help ends with status 0, which a script takes for success. So behind the key of such a command -h
  * is an ordinary word. @before: the command and its words so far. */
 static bool asks_for_help(char **before, int n, const char *word)
 {
-	bool locks = n >= 2 && (strcmp(before[0], "lock") == 0 || strcmp(before[0], "run") == 0 ||
-				       strcmp(before[0], "elect") == 0);
+	static const char *const of_holders[] = {
+		"lock", "extend", "update", "release", "check", "run", "elect", NULL};
+	bool locks = n >= 2 && is_among(before[0], of_holders);
 
 	return strcmp(word, "--help") == 0 || (strcmp(word, "-h") == 0 && !locks);
 }

@@ -65,7 +65,7 @@ static void observe(struct locker_client *c)
 
 	while (!ferror(stdout)) {
 		(void)poll(p, 2, locker_next_timeout_ms(c));
-		if (p[1].revents & POLLERR) {
+		if (p[1].revents & (POLLERR | POLLHUP)) {
 			(void)raise(SIGPIPE);
 			return;
 		}

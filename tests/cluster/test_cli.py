@@ -127,6 +127,23 @@ class Commands(ClusterCase):
         self.assertEqual(locker(where, "run", "--ttl=5s", self.key, "--", "echo", "--a=b"),
                          (DONE, b"--a=b\n", b""))
 
+    def test_a_value_that_looks_like_a_call_for_help(self) -> None:
+        """Danger: the status is 0, and the lock stays."""
+        self.assertEqual(self.locker("lock", self.key, "-h", "20s")[0], DONE)
+        self.assertIn(b"valid-ms", self.locker("extend", self.key, "-h", "20s")[1].splitlines()[1])
+        self.assertEqual(self.locker("release", self.key, "-h")[0], DONE)
+        self.assertEqual(self.locker("read", self.key, "--quorum")[0], REFUSED)
+
+    def test_a_grant_that_nobody_reads(self) -> None:
+        """Danger: the program dies of SIGPIPE, and nobody knows that the key is held."""
+        theirs, ours = os.pipe()
+        os.close(theirs)
+        done = subprocess.run([LOCKER_CLI, "--node", self.cluster.addresses(), "lock", self.key, "me", "20s"],
+                              stdout=ours, stderr=subprocess.PIPE, timeout=60, check=False)
+        os.close(ours)
+        self.assertEqual(done.returncode, UNSURE)
+        self.assertIn(b"the lock is taken", done.stderr)
+
     def test_first_reachable_node_serves(self):
         nodes = free_address() + "," + self.cluster[3].address
         self.assertEqual(locker("lag", nodes=nodes)[0], DONE)
@@ -625,6 +642,9 @@ class Failures(TestCase):
                       ["nodes", "set", "--masters", "1,"], ["nodes", "set", "--masters", "256"],
                       ["nodes", "set", "--masters", "1", "--replicas", "1"],
                       ["nodes", "set", "--masters", "1", "2"],
+                      ["nodes", "set", "--masters", "1", "--masters", "2"],
+                      ["nodes", "set", "--masters", "1", "--replicas", "2", "--replicas", "3"],
+                      ["list", "--json=true"], ["list", "--insecure=false"],
                       ["nodes", "set", "--masters", ",".join(map(str, range(1, 17)))]):
             status, _, err = locker(*words)
             self.assertEqual(status, USAGE, words)

@@ -12,6 +12,7 @@ import random
 import select
 import shlex
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -918,6 +919,11 @@ class Elections(Runs, TestCase):
                 self.assertEqual(process.wait(60), -signal.SIGPIPE)
             finally:
                 process.kill()
+        theirs, ours = socket.socketpair()  # as the pipes of Node.js and ksh are
+        with theirs, ours:
+            process = self.spawn("observe", self.key, stdout=ours)
+            self.assertIn(b"nobody", theirs.recv(4096))
+        self.assertEqual(process.wait(30), -signal.SIGPIPE)
         with open("/dev/full", "wb") as full:
             done = subprocess.run(words, stdout=full, stderr=subprocess.PIPE, timeout=60,
                                   check=False)
