@@ -93,8 +93,8 @@ LOCKER_API enum locker_outcome locker_node_new(const struct locker_node_options 
 
 /* Start it, once. LOCKER_OK: its ports accept, and its state file is written. LOCKER_REFUSED: it
  * cannot run, and @why says why (a port in use, a disk without room, ...); LOCKER_CLOSED: it
- * was told to stop meanwhile; LOCKER_USAGE: it was started before. With `join` it waits until a
- * member of that cluster answers, however long that takes: locker_node_stop() ends it. */
+ * was told to stop while it waited; LOCKER_USAGE: it was started before. With `join` it waits until
+ * a member of that cluster answers, however long that takes: locker_node_stop() ends it. */
 LOCKER_API enum locker_outcome locker_node_start(
 	struct locker_node *node, char *why, size_t why_bytes);
 
@@ -115,8 +115,9 @@ LOCKER_API void locker_node_address(struct locker_node *node, char *ret, size_t 
 LOCKER_API enum locker_outcome locker_node_reload(struct locker_node *node);
 
 /* Tell it to stop, and do not wait for that: it ends what clients wait for, finishes what it was
- * asked before, and closes its ports, within 2 seconds where nothing is slow. Until then it refuses
- * new locks, and still takes LOCKER_RELEASE. An idle node ends at once, so release before you stop.
+ * asked before, and closes its ports, within 2 seconds where nothing is slow. Until then it takes
+ * LOCKER_RELEASE, and answers other commands with LOCKER_CLOSED. A wait whose turn comes just then
+ * is still granted. An idle node ends at once, so release before you stop.
  * Locks that are held stay held, at the other nodes. A signal handler may call this; in a
  * child of the process that started the node it does nothing.
  * Stopping twice, or before the start, is fine; it cannot be started again. */
