@@ -115,29 +115,31 @@ enum run set_command(struct request *rq)
 	return op_start(rq, &ev, (struct op_options){.reply = REPLY_SET_IFEQ});
 }
 
-static enum run read_as(struct request *rq, enum reply_kind reply)
+static enum run read_as(struct request *rq, enum op_kind kind, enum reply_kind reply)
 {
 	struct event ev = {.type = EV_OP};
 	if (!arg_key(rq, 1))
 		return RUN_DONE;
-	ev.op.kind = OP_READ;
+	ev.op.kind = kind;
 	ev.op.key = rq->argv[1];
 	return op_start(rq, &ev, (struct op_options){.reply = reply});
 }
 
+/* A client that gives its lock back by DEL decides by GET whether the lock is still its own. */
 enum run get_command(struct request *rq)
 {
-	return read_as(rq, REPLY_VALUE);
+	bool guards = has_prefix(rq->argv[1], rq->s->cfg.redis_del);
+	return read_as(rq, guards ? OP_READ_QUORUM : OP_READ, REPLY_VALUE);
 }
 
 enum run ttl_command(struct request *rq)
 {
-	return read_as(rq, REPLY_TTL);
+	return read_as(rq, OP_READ, REPLY_TTL);
 }
 
 enum run pttl_command(struct request *rq)
 {
-	return read_as(rq, REPLY_PTTL);
+	return read_as(rq, OP_READ, REPLY_PTTL);
 }
 
 enum run exists_command(struct request *rq)
@@ -145,7 +147,7 @@ enum run exists_command(struct request *rq)
 	for (unsigned i = 1; i < rq->argc; i++)
 		if (!arg_key(rq, i))
 			return RUN_DONE;
-	return rq->argc == 2 ? read_as(rq, REPLY_EXISTS) : op_start_exists(rq);
+	return rq->argc == 2 ? read_as(rq, OP_READ, REPLY_EXISTS) : op_start_exists(rq);
 }
 
 static enum run delete_if(struct request *rq, unsigned value)

@@ -332,6 +332,19 @@ static void test_client_commands_outcomes_are_told_apart(void **state)
 	}
 }
 
+/* Danger: a stale copy makes a library keep its lock, or delete that of the next holder. */
+static void test_client_commands_get_asks_a_majority_where_del_is_allowed(void **state)
+{
+	struct wire *x = dial(0);
+	const char *guarded = key_of(0, "spring"), *other = key_of(0, "other");
+	w.sh[0].cfg.redis_del = "spring";
+	w.defer = true;
+	say(x, with("GET $", guarded));
+	say(x, with("GET $", other));
+	assert_int_equal(op_on(guarded)->op.kind, OP_READ_QUORUM);
+	assert_int_equal(op_on(other)->op.kind, OP_READ);
+}
+
 static void test_client_commands_connection_commands(void **state)
 {
 	(void)state;
@@ -658,6 +671,7 @@ int main(void)
 		TEST(test_client_commands_set_forms),
 		TEST(test_client_commands_reply_shapes),
 		TEST(test_client_commands_outcomes_are_told_apart),
+		TEST(test_client_commands_get_asks_a_majority_where_del_is_allowed),
 		TEST(test_client_commands_connection_commands),
 		TEST(test_client_commands_what_follows_multi_is_not_done),
 		TEST(test_client_commands_a_forgotten_multi_ends),
