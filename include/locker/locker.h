@@ -179,7 +179,8 @@ struct locker_client_options {
 	int64_t answer_timeout_ms;  /* then the next node is tried; keep it above the nodes'
 				     * --op-timeout; default 3000 */
 	int64_t call_timeout_ms;    /* for all tries together, beside what a command waits by
-				     * itself; default 10000 */
+				     * itself, and once more for a grant that needs an extension at
+				     * once;    default 10000 */
 	bool own_loop;              /* start no thread: the caller drives, see locker_fd() */
 };
 

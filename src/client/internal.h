@@ -85,6 +85,7 @@ struct node {
 	bool is_spare;    /* looked up ahead, and not dialled since */
 	bool pinged;      /* and has not answered yet */
 	bool has_threads; /* several, by its last answer to VERB_REACH */
+	bool has_helped;  /* it has answered a request in the background since linger_begin() */
 	unsigned pulses;
 };
 
@@ -114,10 +115,9 @@ struct locker_client {
 	struct list conns;
 	struct conn *dead;
 	struct list callbacks;
-	size_t owned;        /* locks, elections and observers */
-	size_t background;   /* requests that give back what nobody wants any more */
-	bool given_back;     /* all of that, or nobody waits for it longer */
-	size_t lingered_for; /* background, when locker_client_free() began */
+	size_t owned;      /* locks, elections and observers */
+	size_t background; /* requests that give back what nobody wants any more */
+	bool given_back;   /* all of that, or nobody waits for it longer */
 	struct timer linger;
 	struct timer borrow; /* runs while requests that keep locks wait for a connection */
 	bool may_overtake;   /* a node knows OVERTAKE; an older one beside it just refuses that */

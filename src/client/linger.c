@@ -19,13 +19,25 @@ static void linger_over(struct locker_client *c, struct timer *t)
 	pthread_cond_broadcast(&c->changed);
 }
 
-/* At @node also what is not sent yet: it waits for a greeting, or has just left a thread's port. */
+/* A release waits behind an update of its lock. */
+static bool holds_up_a_release(const struct list *requests)
+{
+	for (const struct list *at = requests->next; at != requests; at = at->next) {
+		const struct request *r = container_of(at, const struct request, link);
+		if (r->background && r->command.verb == LOCKER_UPDATE)
+			return true;
+	}
+	return false;
+}
+
+/* Also what is not sent yet: it waits for a greeting, or has just left a thread's port. */
 static struct conn *find_unanswered(const struct locker_client *c, size_t node)
 {
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		bool waits = conn->node == node ? conn->load > 0 : !list_empty(&conn->sent);
-		if (lane_is_urgent(conn->lane) && waits)
+		if (conn->node == node && conn->load > 0 &&
+			(lane_is_urgent(conn->lane) || holds_up_a_release(&conn->sent) ||
+				holds_up_a_release(&conn->queued)))
 			return conn;
 	}
 	return NULL;
@@ -33,19 +45,22 @@ static struct conn *find_unanswered(const struct locker_client *c, size_t node)
 
 /* A release may have more patience with a node than the client has time. So a node that has
  * answered none leaves the second half to the next one. */
-static void leave_silent_node(struct locker_client *c, struct timer *t)
+static void leave_silent_nodes(struct locker_client *c, struct timer *t)
 {
-	bool leaves = c->n_nodes > 1 && c->background >= c->lingered_for;
-	size_t node = c->preferred;
+	bool is_silent[LOCKER_NODES_MAX] = {false};
 
-	for (struct conn *conn; leaves && (conn = find_unanswered(c, node)) != NULL;)
-		conn_time_out(conn);
+	for (size_t i = 0; i < c->n_nodes && c->n_nodes > 1; i++)
+		is_silent[i] = !c->nodes[i].has_helped && find_unanswered(c, i) != NULL;
+	for (size_t i = 0; i < c->n_nodes; i++)
+		for (struct conn *conn; is_silent[i] && (conn = find_unanswered(c, i)) != NULL;)
+			conn_time_out(conn);
 	wait_half(c, linger_over);
 }
 
 void linger_begin(struct locker_client *c)
 {
-	c->lingered_for = c->background;
+	for (size_t i = 0; i < c->n_nodes; i++)
+		c->nodes[i].has_helped = false;
 	c->given_back = c->background == 0;
-	wait_half(c, leave_silent_node);
+	wait_half(c, leave_silent_nodes);
 }

@@ -168,8 +168,9 @@ static void leave(struct locker_lock *l)
 	struct locker_command command = command_of(l, LOCKER_RELEASE);
 	int64_t end_ns = l->granted_ns + l->at_least_ms * NS_PER_MS;
 	bool value_is_unique = !l->value_is_given && !l->updated && !l->next;
+	bool is_extended = l->request && l->request->command.verb == LOCKER_EXTEND;
 
-	if (value_is_unique && l->until_ns > end_ns)
+	if (value_is_unique && (l->until_ns > end_ns || l->may_last_ns > end_ns || is_extended))
 		request_shorten(l->client, &command, end_ns, l->patience_ns);
 }
 
@@ -205,12 +206,24 @@ static void forget_next(struct locker_lock *l)
 	l->unsettled = false;
 }
 
+/* The masters may keep the lock for longer than the holder was told. A request under way gives it
+ * back by itself. */
+static void give_back_the_rest(struct locker_lock *l, enum locker_outcome reason)
+{
+	struct locker_command command = command_of(l, LOCKER_RELEASE);
+	bool is_another = reason == LOCKER_NOTOWNER || reason == LOCKER_NOTFOUND;
+
+	if (l->may_last_ns > l->client->now_ns && !is_another && !l->request && !is_left(l))
+		request_release(l->client, &command, command.token);
+}
+
 /* The lease is over, or the nodes say that the lock is another's. */
 static void lose(struct locker_lock *l, enum locker_outcome reason)
 {
 	invalidate(l);
 	l->state = LOCK_IDLE;
 	timer_cancel(&l->client->timers, &l->timer);
+	give_back_the_rest(l, reason);
 	orphan(l);
 	forget_next(l);
 	l->tell(l, LOCKER_GONE, reason);
@@ -431,12 +444,16 @@ static void lock_extended(
 	if (!is_held(l)) {
 		if (!is_left(l))
 			request_release(c, &r->command, r->command.token);
+		l->may_last_ns = 0;
 		lose(l, outcome == LOCKER_OK ? l->reason : outcome);
 		return;
 	}
 	if (outcome == LOCKER_OK) {
 		promised(l, r, reply->valid_ms);
 	} else {
+		int64_t end_ns = c->now_ns + r->command.ttl_ms * NS_PER_MS;
+		if (outcome == LOCKER_UNKNOWN && end_ns > l->may_last_ns)
+			l->may_last_ns = end_ns;
 		l->reason = outcome;
 		schedule(l);
 	}
@@ -548,6 +565,7 @@ static void lock_taken(struct locker_client *c, struct request *r, const struct 
 	if (outcome == LOCKER_OK && reply->left_ms > 0) {
 		l->state = LOCK_HELD;
 		l->granted_ns = c->now_ns;
+		l->may_last_ns = 0;
 		atomic_store(&l->token, reply->token);
 		promised(l, r, reply->valid_ms);
 	} else {

@@ -40,6 +40,7 @@ struct locker_lock {
 	int64_t at_least_ms; /* that nobody else may take the lock after a grant: until then it is
 			      * not released, but left to its end */
 	int64_t granted_ns;
+	int64_t may_last_ns; /* by an extension of this grant whose outcome is not known */
 	bool extend, value_is_given, value_is_shared;
 	size_t prefix_bytes; /* of a value that is made */
 

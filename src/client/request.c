@@ -365,6 +365,7 @@ int request_answer(struct locker_client *c, struct request *r, const struct resp
 	bool cut_off = reply.outcome == LOCKER_NOQUORUM || reply.outcome == LOCKER_UNKNOWN;
 	reply.outcome = of_all_tries(r, reply.outcome);
 	reply.left_ms = left_ms(c, r, reply.valid_ms);
+	c->nodes[r->conn->node].has_helped |= r->background;
 	request_finish(c, r, &reply);
 	return elsewhere && cut_off && client_count_hosts(c) == 1 ? -ENOLINK : 0;
 }

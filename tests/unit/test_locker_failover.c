@@ -394,6 +394,39 @@ static void client_that_ends_repeats_no_extension(void **state)
 	assert_released_at_the_next_node();
 }
 
+/* Danger: the release waits for the update, and that has more patience than the client has time. */
+static void client_that_ends_does_not_wait_for_an_update(void **state)
+{
+	(void)update();
+	locker_lock_free(lock);
+	lock = NULL;
+	linger_begin(world.client);
+	pass(LINGER_MS / 2);
+	answer(world_expect_start(&world, 1, "UPDATE k"), granted);
+	(void)world_expect_start(&world, 1, "RELEASE k w");
+}
+
+static void client_that_ends_leaves_a_silent_node_beside_one_that_answers(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text("a"), .ttl_ms = TTL_MS};
+	struct locker_lock *other;
+
+	locker_lock_free(lock);
+	lock = NULL;
+	(void)world_expect_start(&world, 0, "RELEASE k");
+	submit(LOCKER_READ, "b");
+	answer(world_expect_start(&world, 0, "READ b"), "-NOTREADY x\r\n");
+	answer(world_expect_start(&world, 1, "READ b"), "_\r\n");
+	assert_int_equal(locker_lock_new(world.client, &options, &other), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(other, 0, heard_fn, &heard), LOCKER_OK);
+	const struct fake_command *asked = world_expect_start(&world, 1, "LOCK a");
+	locker_lock_free(other);
+	linger_begin(world.client);
+	answer(asked, "_\r\n");
+	pass(LINGER_MS / 2);
+	(void)world_expect_start(&world, 1, "RELEASE k");
+}
+
 static void client_that_ends_stays_at_a_node_that_answers(void **state)
 {
 	locker_lock_free(take("a"));
@@ -409,6 +442,20 @@ static void client_that_ends_stays_at_a_node_that_answers(void **state)
 static void answer_release(const char *raw)
 {
 	answer(world_expect_start(&world, 0, "RELEASE k"), raw);
+}
+
+/* Danger: the extension has taken effect, and the key stays shut for that long lease. */
+static void lock_that_ends_after_an_unknown_extension_is_given_back(void **state)
+{
+	heard.calls = 0;
+	assert_int_equal(locker_extend_async(lock, 60000, heard_fn, &heard), LOCKER_OK);
+	for (unsigned node = 0; heard.calls == 0; node = 1 - node)
+		answer(world_expect_start(&world, node, "EXTEND k"), "-UNKNOWN x\r\n");
+	assert_int_equal(heard.reply.outcome, LOCKER_UNKNOWN);
+	size_t before = world.client->background;
+	pass(TTL_MS);
+	assert_false(locker_lock_valid(lock));
+	assert_int_equal(world.client->background, before + 1);
 }
 
 static void busy_release_is_repeated_at_the_same_node(void **state)
@@ -567,7 +614,10 @@ int main(void)
 		TEST(client_that_ends_releases_at_the_next_node),
 		TEST(client_that_ends_leaves_a_node_that_does_not_greet),
 		TEST(client_that_ends_repeats_no_extension),
+		TEST(client_that_ends_does_not_wait_for_an_update),
+		TEST(client_that_ends_leaves_a_silent_node_beside_one_that_answers),
 		TEST(client_that_ends_stays_at_a_node_that_answers),
+		TEST(lock_that_ends_after_an_unknown_extension_is_given_back),
 		TEST(busy_release_is_repeated_at_the_same_node),
 		TEST(busy_release_of_a_freed_lock_is_repeated_three_times),
 		TEST(later_answers_of_the_second_node_do_not_blame_it),
