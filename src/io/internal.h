@@ -36,7 +36,7 @@ enum operation {
 	OP_RECV_CLIENT = LINK_CLIENT,
 	OP_RECV_PEER = LINK_PEER,
 	OP_SEND,
-	OP_CANCEL,      /* everything of a link */
+	OP_CANCEL,      /* the receive of a dead link */
 	OP_CANCEL_RECV, /* back-pressure */
 	OP_ACCEPT,
 	OP_WAKE,

@@ -241,6 +241,15 @@ bool stream_send(struct io *io, struct conn *c)
 	return io->backend->send(io, c);
 }
 
+/* What a client sent before it went away is still done: the receive tells its end. It would not
+ * come after a lack of memory, nor on kernels whose multishot receive misses a reset behind data.
+ */
+static void give_up_client(struct conn *c)
+{
+	conn_unheard(c);
+	(void)shutdown(c->fd, SHUT_RDWR);
+}
+
 void stream_sent(struct io *io, struct conn *c, int32_t res)
 {
 	if (res > 0) {
@@ -258,10 +267,8 @@ void stream_sent(struct io *io, struct conn *c, int32_t res)
 			}
 		}
 	} else if (res != -EAGAIN && res != -EINTR && res != -ENOBUFS) {
-		/* What a client sent before it went away is still done: the receive tells its end.
-		 */
 		if (c->link.kind == LINK_CLIENT)
-			conn_unheard(c);
+			give_up_client(c);
 		else
 			conn_close(io, c, false);
 	}

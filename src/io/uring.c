@@ -108,12 +108,14 @@ static bool uring_stop_receiving(struct io *io, struct conn *c)
 	return true;
 }
 
+/* Only the receive can be pending, for a send never waits. A cancel by descriptor would walk the
+ * requests of all links: seconds where thousands are closed together. */
 static bool uring_cancel(struct io *io, struct conn *c)
 {
 	struct io_uring_sqe *sqe = ring_sqe(&io->ring);
 	if (sqe == NULL)
 		return false;
-	io_uring_prep_cancel_fd(sqe, c->fd, IORING_ASYNC_CANCEL_ALL);
+	io_uring_prep_cancel64(sqe, name_of(io, c, (enum operation)c->link.kind), 0);
 	sqe->user_data = name_of(io, c, OP_CANCEL);
 	c->cancelled = true;
 	c->in_flight++;
@@ -189,7 +191,7 @@ static void cancel_done(struct io *io, const struct ring_cqe *cqe)
 		/* The receive may have been between two states: then it is tried again. */
 		if (cqe->res < 0)
 			c->recv_cancelled = false;
-	} else if (cqe->res <= 0 && c->in_flight > 0) {
+	} else if (cqe->res < 0 && c->in_flight > 0) {
 		/* Found nothing although something is armed: this makes it end by itself. */
 		(void)shutdown(c->fd, SHUT_RDWR);
 	}

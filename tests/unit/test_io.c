@@ -485,6 +485,50 @@ static void test_io_answers_a_client_that_half_closes(void **state)
 	server_end(s);
 }
 
+/* Danger: for a cancel by descriptor the kernel walks all requests of the ring. Ten thousand links
+ * that end together then stop the thread for seconds (bench/closings.py). */
+static void test_io_cancels_a_receive_by_its_name(void **state)
+{
+	static const uint8_t too_much[2 * BUFFER_BYTES];
+	struct server *s = server_new(CUT);
+	int fd = client_new(s);
+	assert_int_equal(send(fd, too_much, sizeof too_much, MSG_NOSIGNAL), sizeof too_much);
+	(void)read_to_end(fd, NULL, 0);
+	const struct io_uring_sq *sq = &atomic_load(&s->io)->ring.uring.sq;
+	unsigned cancels = 0;
+	for (const struct io_uring_sqe *e = sq->sqes; e < sq->sqes + sq->ring_entries; e++) {
+		cancels += e->opcode == IORING_OP_ASYNC_CANCEL;
+		assert_true(e->opcode != IORING_OP_ASYNC_CANCEL || e->cancel_flags == 0);
+	}
+	assert_int_not_equal(cancels, 0);
+	(void)close(fd);
+	server_end(s);
+}
+
+static _Atomic int send_errno; /* of the next send(2) */
+
+ssize_t send(int fd, const void *bytes, size_t n, int flags)
+{
+	int error = atomic_exchange(&send_errno, 0);
+	if (error == 0)
+		return sendto(fd, bytes, n, flags, NULL, 0);
+	errno = error;
+	return -1;
+}
+
+/* Danger: the socket is intact, so no receive ends. The client stays, and never hears an answer. */
+static void test_io_ends_a_link_whose_send_has_failed(void **state)
+{
+	struct server *s = server_new(ECHO);
+	int fd = client_new(s);
+	send_errno = ENOBUFS;
+	assert_int_equal(write(fd, "hello", 5), 5);
+	assert_int_equal(read_to_end(fd, NULL, 0), 0);
+	wait_for_count(&s->closes, 1);
+	(void)close(fd);
+	server_end(s);
+}
+
 static void test_io_closes_while_data_is_in_flight(void **state)
 {
 	(void)state;
@@ -669,10 +713,16 @@ static int run_all(const char *name)
 	};
 	const struct CMUnitTest of_a_ring[] = {
 		cmocka_unit_test(test_io_survives_a_completion_queue_of_eight),
+		cmocka_unit_test(test_io_cancels_a_receive_by_its_name),
+	};
+	const struct CMUnitTest of_epoll[] = {
+		cmocka_unit_test(test_io_ends_a_link_whose_send_has_failed),
 	};
 	int failed = cmocka_run_group_tests_name(name, tests, NULL, NULL);
 	if (world_io == IO_URING)
 		failed += cmocka_run_group_tests_name(name, of_a_ring, NULL, NULL);
+	else
+		failed += cmocka_run_group_tests_name(name, of_epoll, NULL, NULL);
 	return failed;
 }
 
