@@ -60,7 +60,8 @@ metadata:
 spec:
   serviceName: locker-nodes
   replicas: 3
-  # All at once where none runs. An update still takes one after the other, when the one before votes.
+  # All at once where none runs. An update still takes one after the other, when the one before votes. But it begins
+  # even if a node is down: check first (tools/containers.md).
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: locker}

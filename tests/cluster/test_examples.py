@@ -37,7 +37,7 @@ class Examples(ClusterCase):
             out, err = process.communicate(timeout=120)
             self.assertEqual((process.returncode, err), (0, ""), out)
             said.append(out.strip())
-        self.assertEqual(sorted(said), 2 * ["done by another machine"] + ["done now"])
+        self.assertEqual(sorted(said), ["", "", "done now"])
 
     def test_leader(self):
         journal = os.path.join(self.folder, "journal")

@@ -12,7 +12,7 @@ if [ "${LOCKER_KEY-}" != nightly ]; then
 	status=0
 	said=$(locker run nightly --at-least 1m -- "$0" "$@" 2>&1) || status=$?
 	case $status:$said in
-	124:*"held by another"*) echo "done by another machine" && exit 0 ;;
+	124:*"held by another"*) exit 0 ;; # cron would mail any output
 	esac
 	printf '%s\n' "$said"
 	exit $status

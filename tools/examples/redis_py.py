@@ -13,7 +13,7 @@ if len(sys.argv) != 3 or ":" not in sys.argv[1]:
     sys.exit(__doc__)
 host, port = sys.argv[1].rsplit(":", 1)
 key = sys.argv[2]
-client = redis.Redis(host, int(port))
+client = redis.Redis(host, int(port), socket_timeout=35)  # longer than any WAIT
 
 # The lock that redis-py brings. `timeout` is the lease: there is no lock without one.
 with client.lock(key, timeout=10, blocking_timeout=30) as lock:
@@ -27,7 +27,7 @@ asked = time.monotonic()
 reply = client.execute_command("LOCK", key, me, 10000, "WAIT", 30000)
 if reply is None:
     sys.exit("held by another")
-grant = dict(zip(reply[::2], reply[1::2]))
+grant = reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))  # RESP3 or 2
 token = grant[b"token"]
 deadline = asked + grant[b"valid-ms"] / 1000
 if time.monotonic() < deadline:  # before each step that needs the lock
