@@ -213,7 +213,11 @@ static void give_back_the_rest(struct locker_lock *l, enum locker_outcome reason
 	struct locker_command command = command_of(l, LOCKER_RELEASE);
 	bool is_another = reason == LOCKER_NOTOWNER || reason == LOCKER_NOTFOUND;
 
-	if (l->may_last_ns > l->client->now_ns && !is_another && !l->request && !is_left(l))
+	if (l->may_last_ns <= l->client->now_ns || is_another)
+		return;
+	if (is_left(l))
+		leave(l);
+	else if (!l->request)
 		request_release(l->client, &command, command.token);
 }
 
@@ -442,9 +446,10 @@ static void lock_extended(
 	/* An answer that comes after the end does not revive it: somebody may have asked, and been
 	 * told that it is over. */
 	if (!is_held(l)) {
-		if (!is_left(l))
+		if (!is_left(l)) {
 			request_release(c, &r->command, r->command.token);
-		l->may_last_ns = 0;
+			l->may_last_ns = 0;
+		}
 		lose(l, outcome == LOCKER_OK ? l->reason : outcome);
 		return;
 	}
