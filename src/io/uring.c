@@ -260,6 +260,22 @@ static int uring_wait(struct io *io, uint64_t ns)
 	return err != 0 ? err : ring_has_news(&io->ring);
 }
 
+/* One change of a key may end thousands of sends, and votes would wait behind these for many loops.
+ * They call no handler and read no clock, so they make room at once. False: there was none. */
+__attribute__((cold)) static bool finish_sends(struct io *io)
+{
+	unsigned kept = 0, had = io->batch_n;
+	for (unsigned i = 0; i < had; i++) {
+		if (user_data_op(io->batch[i].user_data) == OP_SEND)
+			send_done(io, &io->batch[i]);
+		else
+			io->batch[kept++] = io->batch[i];
+	}
+	io->batch_n = kept;
+	stat_add(&io->stats.cqes, had - kept);
+	return kept < had;
+}
+
 /* With DEFER_TASKRUN one enter brings at most 20 completions; take what is ready, up to a batch. */
 static int uring_collect(struct io *io)
 {
@@ -269,6 +285,8 @@ static int uring_collect(struct io *io)
 		unsigned n =
 			ring_harvest(&io->ring, io->batch + io->batch_n, BATCH_MAX - io->batch_n);
 		io->batch_n += n;
+		if (io->batch_n == BATCH_MAX && finish_sends(io))
+			continue;
 		/* IORING_SQ_TASKRUN can stay set with no work behind it: the kernel clears the flag
 		 * before it runs its work, and runs what is added meanwhile in the same go. An
 		 * enter that brought nothing is the last one. */
