@@ -56,6 +56,7 @@ static void conn_free(struct clients *c, struct client_conn *conn)
 	c->n_conns--;
 	pending_fini(conn);
 	free(conn->cert_names);
+	free((void *)conn->observed);
 	free(conn);
 }
 
@@ -493,23 +494,13 @@ static void wake_read_outs(struct shard *s)
 	}
 }
 
-void clients_work(struct shard *s)
+/* Those that become ready meanwhile have their turn in a later loop. */
+static void give_turns(struct shard *s)
 {
-	struct clients *c = s->clients;
-	struct list turn;
-	close_stale_partials(s);
-	close_strangers(s);
-	wake_read_outs(s);
-	presence_work(s);
-	if (c->n_overrun > 0)
-		observers_cancel_overrun(s);
-	replies_uncork(s);
-	/* Those that become ready meanwhile have their turn in the next loop. */
+	struct list *ready = &s->clients->ready, turn;
 	list_init(&turn);
-	if (!list_empty(&c->ready)) {
-		list_add_tail(&c->ready, &turn);
-		list_remove(&c->ready);
-	}
+	for (unsigned i = 0; i < LOOP_TURNS_MAX && !list_empty(ready); i++)
+		list_move_tail(&turn, ready->next);
 	while (!list_empty(&turn)) {
 		struct client_conn *conn = container_of(turn.next, struct client_conn, waiting);
 		list_remove(&conn->waiting);
@@ -517,6 +508,19 @@ void clients_work(struct shard *s)
 		conn->resumed = true;
 		s->env->ops->resume(s->env, conn->link);
 	}
+}
+
+void clients_work(struct shard *s)
+{
+	struct clients *c = s->clients;
+	close_stale_partials(s);
+	close_strangers(s);
+	wake_read_outs(s);
+	presence_work(s);
+	if (c->n_overrun > 0)
+		observers_cancel_overrun(s);
+	replies_uncork(s);
+	give_turns(s);
 	c->scratch.len = c->running.len = c->answer.len = 0;
 	buf_shrink(&c->running, OUT_KEEP_BYTES);
 	buf_shrink(&c->scratch, OUT_KEEP_BYTES);

@@ -41,6 +41,9 @@
 #define REDIS_VERSION "8.4.0"
 
 enum {
+	/* Of connections that were held up, in one loop. Each ends with a send: more would pile up
+	 * completions before those of new requests. */
+	LOOP_TURNS_MAX = 128,
 	TURN_COMMANDS_MAX = 64, /* of one connection before others have their turn */
 	TURN_BYTES_MAX = 16 * 1024,
 	AHEAD_MAX = ENGINE_PREFETCH_MAX, /* requests parsed before the first of them runs */
@@ -103,16 +106,17 @@ struct slot {
 };
 
 struct client_conn {
-	struct list all;       /* clients.conns */
-	struct list reserved;  /* clients.reserved, while only_looks */
-	bool only_looks;       /* in a reserved place: admission.c */
-	struct list waiting;   /* clients.ready or clients.slow */
-	struct list partial;   /* clients.partial */
-	struct list calls;     /* that are to be answered */
-	struct list in_line;   /* LOCK WAIT ASYNC: that are to be told by a push */
-	struct list observing; /* OBSERVE: that stay */
-	struct list in_sweep;  /* clients.sweep */
-	uint64_t probed_mclk;  /* presence.c has its machine probed since then; 0: not */
+	struct list all;        /* clients.conns */
+	struct list reserved;   /* clients.reserved, while only_looks */
+	bool only_looks;        /* in a reserved place: admission.c */
+	struct list waiting;    /* clients.ready or clients.slow */
+	struct list partial;    /* clients.partial */
+	struct list calls;      /* that are to be answered */
+	struct list in_line;    /* LOCK WAIT ASYNC: that are to be told by a push */
+	struct list observing;  /* OBSERVE: that stay */
+	struct call **observed; /* the same by the hash of the key; NULL until the first one */
+	struct list in_sweep;   /* clients.sweep */
+	uint64_t probed_mclk;   /* presence.c has its machine probed since then; 0: not */
 	struct link *link;
 	enum block blocked;
 	bool resp3;
@@ -176,8 +180,9 @@ struct call {
 	uint8_t *key;      /* OBSERVE, else NULL */
 	char *note;        /* what the log is told once it has taken effect; NULL: nothing */
 	union {
-		uint64_t token;      /* CHECK */
-		uint64_t asked_mclk; /* waits or async, but not setnodes */
+		uint64_t token;             /* CHECK */
+		uint64_t asked_mclk;        /* waits or async, but not setnodes */
+		struct call *next_observed; /* OBSERVE: in client_conn.observed */
 	};
 	uint32_t index, generation;
 	uint32_t slot;
@@ -248,7 +253,7 @@ struct clients {
 	struct call **chunks;
 	uint32_t n_chunks, chunks_max, calls_used, calls_max, free_call, next_call;
 	uint32_t observers;     /* of the calls */
-	uint32_t turn_commands; /* run in this turn; long ones count as several */
+	uint32_t turn_commands; /* run in this turn; long ones count as several, and so do events */
 	struct buf scratch;     /* a reply on its way to a slot */
 	struct buf running;     /* the same, of the command that runs: it may step the engine, which
 				   answers others */

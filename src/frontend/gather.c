@@ -482,6 +482,7 @@ static enum run start(struct request *rq, struct ask *ask, unsigned first, unsig
 		return RUN_DONE;
 	}
 	pending_set_barrier(conn, call->slot);
+	rq->c->turn_commands += TURN_COMMANDS_MAX; /* it may walk a table, or all connections */
 	ask_shards(s, call, g, ask, first, end);
 	return RUN_PENDING;
 }

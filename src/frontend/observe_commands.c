@@ -13,15 +13,20 @@
 
 enum { OBSERVED_OVERRUN = OBSERVED_LOST + 1 }; /* only between threads */
 
+enum { OBSERVED_LISTS = 128 }; /* of one connection */
+
+/* Points at the observer of @key, or at the end of the list that would have it. */
+static struct call **place_of(const struct client_conn *conn, struct bytes key)
+{
+	struct call **at = &conn->observed[hash_bytes(key) % OBSERVED_LISTS];
+	while (*at != NULL && !bytes_eq(bytes_of((*at)->key, (*at)->key_bytes), key))
+		at = &(*at)->next_observed;
+	return at;
+}
+
 static struct call *observer_of(const struct client_conn *conn, struct bytes key)
 {
-	const struct list *all = &conn->observing;
-	for (const struct list *at = all->next; at != all; at = at->next) {
-		struct call *call = container_of(at, struct call, in_conn);
-		if (bytes_eq(bytes_of(call->key, call->key_bytes), key))
-			return call;
-	}
-	return NULL;
+	return conn->observed == NULL ? NULL : *place_of(conn, key);
 }
 
 /* One shard has answered, or need not be asked. */
@@ -45,6 +50,7 @@ static void part_done(struct shard *s, struct client_conn *conn, uint32_t n, con
 
 static void observer_end(struct shard *s, struct call *call)
 {
+	*place_of(call->conn, bytes_of(call->key, call->key_bytes)) = call->next_observed;
 	call->conn->observers--;
 	s->clients->observers--;
 	call_free(s->clients, call);
@@ -90,6 +96,7 @@ static void observer_start(struct shard *s, struct call *call)
 void observer_mail(struct shard *s, unsigned home, const struct result *r)
 {
 	struct clients *c = s->clients;
+	c->turn_commands++; /* as in observer_result() */
 	if (r->outcome != OUT_OK ||
 		mailbox_overflow_bytes(s->mail, home) <= MAIL_EVENTS_MAX_BYTES) {
 		result_mail_send(s, home, r);
@@ -124,6 +131,7 @@ void observer_result(struct shard *s, struct call *call, const struct result *r)
 	struct client_conn *conn = call->conn;
 	bool first = call->part;
 	uint32_t slot = call->slot;
+	s->clients->turn_commands++; /* else a pipeline of changes beside a crowd takes seconds */
 	if (conn->closing)
 		return;
 	if (r->event == OBSERVED_OVERRUN) {
@@ -147,7 +155,9 @@ void observer_result(struct shard *s, struct call *call, const struct result *r)
 /* False: out of memory. */
 static bool observer_new(struct shard *s, struct client_conn *conn, uint32_t slot, struct bytes key)
 {
-	struct call *call = call_new(s, conn);
+	if (conn->observed == NULL)
+		conn->observed = (struct call **)calloc(OBSERVED_LISTS, sizeof *conn->observed);
+	struct call *call = conn->observed != NULL ? call_new(s, conn) : NULL;
 	uint8_t *copy = call != NULL ? malloc(key.len) : NULL;
 	if (copy == NULL) {
 		if (call != NULL)
@@ -159,6 +169,8 @@ static bool observer_new(struct shard *s, struct client_conn *conn, uint32_t slo
 	call->key_bytes = (uint16_t)key.len;
 	call->slot = slot;
 	call->part = true;
+	call->next_observed = NULL;
+	*place_of(conn, key) = call;
 	list_move_tail(&conn->observing, &call->in_conn);
 	conn->observers++;
 	s->clients->observers++;

@@ -231,6 +231,16 @@ enum run refused_cluster_command(struct request *rq)
 
 /* ---- SCAN ---- */
 
+/* What follows a star is tried at each byte of a key. So a long pattern looks at fewer keys. */
+static void bound_matching(struct ask *ask)
+{
+	enum { STEPS_MAX = 1 << 20 };
+	const char *star = memchr(ask->text, '*', ask->text_bytes);
+	size_t tail_bytes = star == NULL ? 1 : ask->text_bytes - (size_t)(star - ask->text);
+	uint32_t most = (uint32_t)(STEPS_MAX / (KEY_MAX_BYTES * tail_bytes));
+	ask->count = ask->count < most ? ask->count : most;
+}
+
 enum run scan_command(struct request *rq)
 {
 	enum { COUNT_DEFAULT = 10, COUNT_MAX = 1000 };
@@ -252,5 +262,6 @@ enum run scan_command(struct request *rq)
 			return fail_syntax(rq);
 		}
 	}
+	bound_matching(&ask);
 	return gather_start_one(rq, &ask);
 }

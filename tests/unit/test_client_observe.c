@@ -325,6 +325,19 @@ static void test_waits_have_only_their_share_of_a_crowded_mailbox(void **state)
 	assert_in_range(w.sh[1].clients->calls_used, 100, 200); /* 16 KiB */
 }
 
+/* Danger: beside thousands of observers, one turn of 64 changes takes seconds. */
+static void test_observe_events_count_as_commands_of_a_turn(void **state)
+{
+	const char *key = key_of(0, "k");
+	struct wire *x = dial(0), *observer = dial3(0);
+	w.defer = true;
+	say(observer, with("OBSERVE $", key));
+	x->s->clients->turn_commands = 0;
+	for (unsigned i = 0; i < TURN_COMMANDS_MAX; i++)
+		happen(key, seen(OBSERVED_UPDATED, "v", 7));
+	assert_int_equal(x->s->clients->turn_commands, TURN_COMMANDS_MAX);
+}
+
 static void test_observe_while_the_node_shuts_down(void **state)
 {
 	(void)state;
@@ -361,6 +374,7 @@ int main(void)
 		TEST(test_observers_do_not_keep_an_extension_from_the_mailbox),
 		TEST(test_crowded_mailbox_starves_no_kind_of_command),
 		TEST(test_waits_have_only_their_share_of_a_crowded_mailbox),
+		TEST(test_observe_events_count_as_commands_of_a_turn),
 		TEST(test_observe_while_the_node_shuts_down),
 	};
 	return cmocka_run_group_tests_name("client_observe", tests, NULL, NULL);

@@ -100,6 +100,29 @@ static void test_client_questions_scan_visits_every_thread(void **state)
 	}
 }
 
+/* Danger: a pipeline of walks stops the thread, and with it the votes (bench/stalls.py). */
+static void test_client_questions_a_walk_ends_the_turn(void **state)
+{
+	struct wire *x = dial(0);
+	queue(x, "SCAN 0");
+	say(x, "PING");
+	expect(x, "*2\r\n$1\r\n4\r\n*2\r\n$3\r\nk00\r\n$3\r\nk01\r\n");
+	turn();
+	expect(x, "+PONG\r\n");
+}
+
+static void test_client_questions_a_long_pattern_looks_at_fewer_keys(void **state)
+{
+	struct wire *x = dial(0);
+	char text[200] = {0};
+	memset(text, 'a', sizeof text - 1);
+	say(x, with("SCAN 0 COUNT 1000 MATCH $*", text));
+	assert_int_equal(w.scan_count, 1000);
+	turn();
+	say(x, with("SCAN 0 COUNT 1000 MATCH *$", text));
+	assert_in_range(w.scan_count, 1, 10);
+}
+
 static void test_client_questions_list_and_kill(void **state)
 {
 	(void)state;
@@ -147,6 +170,8 @@ int main(void)
 		TEST(test_client_questions_gathers_from_all_threads),
 		TEST(test_client_questions_question_waits_for_earlier_commands),
 		TEST(test_client_questions_scan_visits_every_thread),
+		TEST(test_client_questions_a_walk_ends_the_turn),
+		TEST(test_client_questions_a_long_pattern_looks_at_fewer_keys),
 		TEST(test_client_questions_list_and_kill),
 		TEST(test_client_questions_gone_during_question),
 	};

@@ -486,7 +486,7 @@ static void test_io_answers_a_client_that_half_closes(void **state)
 }
 
 /* Danger: for a cancel by descriptor the kernel walks all requests of the ring. Ten thousand links
- * that end together then stop the thread for seconds (bench/closings.py). */
+ * that end together then stop the thread for seconds (bench/stalls.py). */
 static void test_io_cancels_a_receive_by_its_name(void **state)
 {
 	static const uint8_t too_much[2 * BUFFER_BYTES];
