@@ -213,11 +213,11 @@ static void give_back_the_rest(struct locker_lock *l, enum locker_outcome reason
 	struct locker_command command = command_of(l, LOCKER_RELEASE);
 	bool is_another = reason == LOCKER_NOTOWNER || reason == LOCKER_NOTFOUND;
 
-	if (l->may_last_ns <= l->client->now_ns || is_another)
+	if (is_another)
 		return;
 	if (is_left(l))
 		leave(l);
-	else if (!l->request)
+	else if (!l->request && l->may_last_ns > l->client->now_ns)
 		request_release(l->client, &command, command.token);
 }
 
@@ -431,6 +431,7 @@ static void lock_extended(
 {
 	struct locker_lock *l = r->context;
 	enum locker_outcome outcome = reply->outcome;
+	int64_t end_ns = c->now_ns + r->command.ttl_ms * NS_PER_MS;
 
 	l->request = NULL;
 	if (l->state == LOCK_RELEASING) {
@@ -446,17 +447,13 @@ static void lock_extended(
 	/* An answer that comes after the end does not revive it: somebody may have asked, and been
 	 * told that it is over. */
 	if (!is_held(l)) {
-		if (!is_left(l)) {
-			request_release(c, &r->command, r->command.token);
-			l->may_last_ns = 0;
-		}
+		l->may_last_ns = end_ns;
 		lose(l, outcome == LOCKER_OK ? l->reason : outcome);
 		return;
 	}
 	if (outcome == LOCKER_OK) {
 		promised(l, r, reply->valid_ms);
 	} else {
-		int64_t end_ns = c->now_ns + r->command.ttl_ms * NS_PER_MS;
 		if (outcome == LOCKER_UNKNOWN && end_ns > l->may_last_ns)
 			l->may_last_ns = end_ns;
 		l->reason = outcome;

@@ -528,6 +528,24 @@ static void test_lock_left_during_a_long_extension_is_shortened(void **state)
 	(void)world_expect_start(&world, 0, "SET k p-");
 }
 
+/* Danger: the extension that has had no answer keeps the key for a lease beyond that time. */
+static void test_lock_lost_within_its_least_time_is_shortened(void **state)
+{
+	remake(false, NULL);
+	locker_lock_hold_at_least(lock, 1000);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k p-"), GRANT("7", "900"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	world_pass(&world, 890);
+	assert_int_equal(locker_extend_async(lock, 60000, heard_fn, &heard), LOCKER_OK);
+	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k p-");
+	world_pass(&world, 20);
+	world_settle(&world);
+	assert_int_equal(events.gone, 1);
+	world_answer(&world, extend, GRANT("7", "59000"));
+	(void)world_expect_start(&world, 0, "SET k p-");
+}
+
 static void test_lock_held_long_enough_is_released(void **state)
 {
 	acquire_for(1000, "LOCK k v 1000", GRANT("7", "990"));
@@ -777,6 +795,7 @@ int main(void)
 		TEST(test_lock_held_at_least_is_left_to_its_end),
 		TEST(test_lock_held_at_least_is_shortened),
 		TEST(test_lock_left_during_a_long_extension_is_shortened),
+		TEST(test_lock_lost_within_its_least_time_is_shortened),
 		TEST(test_lock_held_long_enough_is_released),
 		TEST(test_lock_left_while_it_is_extended),
 		TEST(test_lock_left_after_a_late_extension),
