@@ -113,7 +113,8 @@ EVENTS: dict[str, Callable[[Trial], None]] = {
 def measure(event: Callable[[Trial], None], backend: str, clients: int) -> float:
     with Trial(backend, clients) as trial:
         event(trial)
-        return trial.longest_wait_s(2)
+        longest_s = trial.longest_wait_s(2)
+    return longest_s
 
 
 def main() -> None:
@@ -130,7 +131,7 @@ def main() -> None:
     print("| event | io_uring | epoll |\n| --- | ---: | ---: |")
     for event in [EVENTS[args.only]] if args.only else EVENTS.values():
         rounds = [[measure(event, backend, args.clients) for backend in BACKENDS] for _ in range(args.rounds)]
-        uring_s, epoll_s = map(statistics.median, zip(*rounds))
+        uring_s, epoll_s = (statistics.median(one[i] for one in rounds) for i in range(len(BACKENDS)))
         print(f"| {event.__doc__} | {uring_s * 1000:,.0f} ms | {epoll_s * 1000:,.0f} ms |", flush=True)
 
 

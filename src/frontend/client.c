@@ -110,6 +110,7 @@ int client_open(struct shard *s, struct link *link)
 	list_init(&conn->calls);
 	list_init(&conn->in_line);
 	list_init(&conn->observing);
+	conn->spent_loop = c->loop - 1;
 	list_add_tail(&c->conns, &conn->all);
 	list_init(&conn->in_sweep);
 	list_add_tail(&c->sweep, &conn->in_sweep);
@@ -372,7 +373,7 @@ static size_t run_input(struct shard *s, struct client_conn *conn, const uint8_t
 	size_t used = 0;
 	unsigned ahead = 0;
 	unsigned ahead_n = 0;
-	c->turn_commands = 0;
+	c->turn_commands = conn->spent_loop == c->loop && !conn->resumed ? TURN_COMMANDS_MAX : 0;
 	conn->active_mclk = s->now.mclk;
 	client_block(s, conn, BLOCK_NONE);
 	while (used < len) {
@@ -421,6 +422,8 @@ static size_t run_input(struct shard *s, struct client_conn *conn, const uint8_t
 		used += n;
 		c->turn_commands++;
 	}
+	if (c->turn_commands > TURN_COMMANDS_MAX)
+		conn->spent_loop = c->loop;
 	note_partial(s, conn, used, len - used);
 	return used;
 }
@@ -513,6 +516,7 @@ static void give_turns(struct shard *s)
 void clients_work(struct shard *s)
 {
 	struct clients *c = s->clients;
+	c->loop++;
 	close_stale_partials(s);
 	close_strangers(s);
 	wake_read_outs(s);

@@ -116,7 +116,8 @@ struct client_conn {
 	struct list observing;  /* OBSERVE: that stay */
 	struct call **observed; /* the same by the hash of the key; NULL until the first one */
 	struct list in_sweep;   /* clients.sweep */
-	uint64_t probed_mclk;   /* presence.c has its machine probed since then; 0: not */
+	uint64_t spent_loop;  /* in it a long command has ended its turn, also for further input */
+	uint64_t probed_mclk; /* presence.c has its machine probed since then; 0: not */
 	struct link *link;
 	enum block blocked;
 	bool resp3;
@@ -253,6 +254,7 @@ struct clients {
 	struct call **chunks;
 	uint32_t n_chunks, chunks_max, calls_used, calls_max, free_call, next_call;
 	uint32_t observers;     /* of the calls */
+	uint64_t loop;          /* counts them */
 	uint32_t turn_commands; /* run in this turn; long ones count as several, and so do events */
 	struct buf scratch;     /* a reply on its way to a slot */
 	struct buf running;     /* the same, of the command that runs: it may step the engine, which

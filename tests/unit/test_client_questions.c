@@ -123,6 +123,18 @@ static void test_client_questions_a_long_pattern_looks_at_fewer_keys(void **stat
 	assert_in_range(w.scan_count, 1, 10);
 }
 
+/* As records of TLS come. Danger: each piece of one loop has a turn of its own. */
+static void test_client_questions_walks_in_pieces_share_a_turn(void **state)
+{
+	struct wire *x = dial(0);
+	say(x, "SCAN 0");
+	expect_start(x, "*2\r\n");
+	say(x, "SCAN 0");
+	expect(x, "");
+	turn();
+	expect_start(x, "*2\r\n");
+}
+
 static void test_client_questions_list_and_kill(void **state)
 {
 	(void)state;
@@ -172,6 +184,7 @@ int main(void)
 		TEST(test_client_questions_scan_visits_every_thread),
 		TEST(test_client_questions_a_walk_ends_the_turn),
 		TEST(test_client_questions_a_long_pattern_looks_at_fewer_keys),
+		TEST(test_client_questions_walks_in_pieces_share_a_turn),
 		TEST(test_client_questions_list_and_kill),
 		TEST(test_client_questions_gone_during_question),
 	};

@@ -144,14 +144,14 @@ static void extension_names_the_instance_that_was_compared(void **state)
 /* Danger: one master alone has its value. The others take over the end that each try gives it. */
 static void waiter_does_not_renew_a_lone_write(void **state)
 {
-	enum { LONG_MS = 30000 };
+	enum { LONG_MS = 30000, LONG_WAIT_MS = 10 * LONG_MS };
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_ok(f, 1, "k", "y", LONG_MS);
 	fixture_lose(f, 1, 0, MSG_ACCEPT);
 	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "y", "x")), OUT_UNKNOWN);
 	f->n_rules = 0;
 	f->way_ms[2][3] = f->way_ms[3][2] = 5;
-	uint64_t tag = fixture_lock_idempotent(f, 1, "k", "x", LONG_MS, 10 * LONG_MS);
+	uint64_t tag = fixture_lock_idempotent(f, 1, "k", "x", LONG_MS, LONG_WAIT_MS);
 	fixture_run_ms(f, LONG_MS + 1000);
 	assert_true(fixture_is_ok(f, tag));
 	fixture_free(f);
@@ -168,7 +168,7 @@ static void waiter_that_has_left_stops_renewing(void **state)
 		fixture_restart(f, id);
 	}
 	fixture_cancel(f, 1, fixture_lock_idempotent(f, 1, "k", "x", LEASE_MS, WAIT_MS));
-	fixture_run_ms(f, 3 * LEASE_MS);
+	fixture_run_ms(f, UINT64_C(3) * LEASE_MS);
 	assert_int_equal(fixture_outcome(f, fixture_read(f, 2, "k", false)), OUT_NULL);
 	fixture_free(f);
 }
