@@ -101,9 +101,9 @@ def returned(t: Trial) -> None:
 
 
 def scanned(t: Trial) -> None:
-    """no crowd; one client sends 200 `SCAN` with the worst pattern for 1,000 keys"""
+    """no crowd; 256 clients send a `SCAN` with the worst pattern for 1,000 keys"""
     t.connect(b"".join(request("LOCK", "a" * 500 + str(i), "v", 60000) for i in range(1000)))
-    t.together([200 * request("SCAN", 0, "MATCH", "*" + "a" * 250 + "b", "COUNT", 1000)])
+    t.together(WRITERS * [request("SCAN", 0, "MATCH", "*" + "a" * 250 + "b", "COUNT", 1000)])
 
 
 EVENTS: dict[str, Callable[[Trial], None]] = {

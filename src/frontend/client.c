@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +20,7 @@ struct clients *clients_new(struct shard *s)
 		return NULL;
 	list_init(&c->conns);
 	list_init(&c->ready);
+	list_init(&c->walkers.waiting);
 	list_init(&c->slow);
 	list_init(&c->partial);
 	list_init(&c->strangers);
@@ -154,6 +155,8 @@ void client_block(struct shard *s, struct client_conn *conn, enum block why)
 	conn->blocked = why;
 	if (why == BLOCK_TURN)
 		list_add_tail(&s->clients->ready, &conn->waiting);
+	else if (why == BLOCK_WALK)
+		list_add_tail(&s->clients->walkers.waiting, &conn->waiting);
 	else if (why == BLOCK_OUTPUT)
 		list_add_tail(&s->clients->slow, &conn->waiting);
 	conn->link->paused = why != BLOCK_NONE;
@@ -292,6 +295,9 @@ static enum step run_parsed(struct shard *s, struct client_conn *conn,
 		return STEP_STOP;
 	case RUN_CROWDED:
 		client_block(s, conn, BLOCK_TURN);
+		return STEP_STOP;
+	case RUN_WALK:
+		client_block(s, conn, BLOCK_WALK);
 		return STEP_STOP;
 	case RUN_CLOSE:
 		if (!conn->closing)
@@ -502,6 +508,7 @@ static void give_turns(struct shard *s)
 {
 	struct list *ready = &s->clients->ready, turn;
 	list_init(&turn);
+	walkers_call_next(&s->clients->walkers, &turn);
 	for (unsigned i = 0; i < LOOP_TURNS_MAX && !list_empty(ready); i++)
 		list_move_tail(&turn, ready->next);
 	while (!list_empty(&turn)) {
@@ -537,7 +544,7 @@ uint64_t clients_wait_ns(const struct shard *s)
 	uint64_t wait = presence_wait_ns(s);
 	uint64_t corked = replies_wait_ns(s);
 	wait = corked < wait ? corked : wait;
-	if (!list_empty(&c->ready))
+	if (!list_empty(&c->ready) || walkers_are_due(&c->walkers))
 		return 0;
 	/* With epoll the output leaves at the end of a turn, and no event follows. */
 	for (const struct list *at = c->slow.next; at != &c->slow; at = at->next)

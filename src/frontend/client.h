@@ -79,6 +79,7 @@ enum block {
 	BLOCK_NONE,
 	BLOCK_TURN,   /* on clients.ready: goes on in clients_work() */
 	BLOCK_CALL,   /* until one of its own commands is done */
+	BLOCK_WALK,   /* on walkers.waiting */
 	BLOCK_OUTPUT, /* on clients.slow: until enough of its output is sent */
 };
 
@@ -109,7 +110,7 @@ struct client_conn {
 	struct list all;        /* clients.conns */
 	struct list reserved;   /* clients.reserved, while only_looks */
 	bool only_looks;        /* in a reserved place: admission.c */
-	struct list waiting;    /* clients.ready or clients.slow */
+	struct list waiting;    /* clients.ready, clients.slow or walkers.waiting */
 	struct list partial;    /* clients.partial */
 	struct list calls;      /* that are to be answered */
 	struct list in_line;    /* LOCK WAIT ASYNC: that are to be told by a push */
@@ -205,6 +206,13 @@ struct call {
 	bool of_lock;         /* the note is for --log-locks */
 };
 
+struct walkers {
+	struct list waiting;
+	const struct client_conn *called; /* the one that may begin in this loop; only compared */
+	bool under_way;
+	bool begun; /* in this loop */
+};
+
 struct ahead {
 	struct resp_request request;
 	size_t bytes;
@@ -253,7 +261,8 @@ struct clients {
 	bool drain_again;        /* the last clients_drain() has left connections */
 	struct call **chunks;
 	uint32_t n_chunks, chunks_max, calls_used, calls_max, free_call, next_call;
-	uint32_t observers;     /* of the calls */
+	uint32_t observers; /* of the calls */
+	struct walkers walkers;
 	uint64_t loop;          /* counts them */
 	uint32_t turn_commands; /* run in this turn; long ones count as several, and so do events */
 	struct buf scratch;     /* a reply on its way to a slot */
@@ -287,8 +296,10 @@ enum run {
 	RUN_DONE,    /* the reply is in rq->out */
 	RUN_CLOSE,   /* likewise, and it is the last one */
 	RUN_PENDING, /* the reply comes through its slot, or came already */
+	/* From here on the command has not run. */
 	RUN_WAIT,    /* nothing done: run it again when a command of this connection is done */
 	RUN_CROWDED, /* nothing done: run it again in the next loop */
+	RUN_WALK,    /* nothing done: run it again when it is this connection's turn to walk */
 };
 
 /* ---- admission.c ---- */
@@ -605,108 +616,6 @@ void reply_draining(struct buf *b);
 /* To who would have to wait, or to be given a lock, when client_is_ending(). */
 void reply_ending(const struct shard *s, struct buf *b);
 void reply_no_copy(struct buf *b, bool of_one_key);
-
-/* ---- gather.c ---- */
-enum question {
-	ASK_SUMMARY,
-	ASK_DBSIZE,
-	ASK_INFO,
-	ASK_NODES,
-	ASK_CLIENT_LIST,
-	ASK_CLIENT_KILL,
-	ASK_SCAN,
-	ASK_LOCKS,
-	ASK_STATS,
-	ASK_HOT,
-	ASK_TIMES,
-};
-
-struct ask {
-	uint64_t tag;
-	uint64_t cursor;   /* SCAN, LOCKS: the engine's */
-	uint64_t id;       /* CLIENT KILL; 0: any */
-	uint64_t asker_id; /* connection that asks */
-	uint32_t count;    /* SCAN, LOCKS, HOT */
-	uint32_t sections; /* INFO */
-	uint16_t rights;   /* INFO, STATS: of who asks; 0: a guest, who may show it to anybody */
-	uint16_t text_bytes;
-	uint16_t shard; /* SCAN, LOCKS: that is asked */
-	uint8_t question;
-	bool has_text;
-	bool skip_me;
-	bool old_form;            /* CLIENT KILL addr: OK, or an error */
-	bool resp3;               /* LOCKS */
-	char text[KEY_MAX_BYTES]; /* SCAN: pattern; LOCKS: prefix; CLIENT KILL: address */
-};
-
-struct tally_peer {
-	struct peer_info info; /* links and counters added up, heard_ago_ns the least */
-	uint8_t node;
-};
-
-enum { TALLY_PEERS_MAX = MASTERS_MAX + REPLICAS_MAX + NONMEMBERS_SHOWN };
-
-/* What one shard, or all of them together, have to say. */
-struct tally {
-	struct engine_stats stats; /* added up */
-	uint64_t clients, commands, connections, calls, closed_slow;
-	uint64_t limits[LIMITS]; /* hits */
-	uint64_t denied[DENIALS];
-	uint64_t cpu_ms; /* used by the threads of the shards */
-	uint64_t killed;
-	uint64_t cursor;
-	uint32_t keys;
-	bool no_copy;   /* some shard does not vote, nor copies all: no local answers */
-	bool comparing; /* some shard has to look for locks that it may have missed */
-	bool failed;    /* out of memory */
-	uint16_t n_peers;
-	struct tally_peer peers[TALLY_PEERS_MAX]; /* members, and who else is linked */
-};
-
-/* Ask every shard. */
-enum run gather_start(struct request *rq, struct ask *ask);
-/* Ask one shard, @ask->shard. */
-enum run gather_start_one(struct request *rq, struct ask *ask);
-/* Nobody is left to answer it: its guest hears that the node stops. */
-void gather_drop(struct gather *g);
-
-/* ---- walk.c ---- */
-/* A cursor is engine cursor * threads + thread; each call visits one thread. These answer the error
- * themselves when they return false. */
-bool arg_cursor(struct request *rq, unsigned i, struct ask *ask);
-/* The same without an answer; false: it is none. */
-bool walk_from(const struct shard *s, uint64_t cursor, struct ask *ask);
-bool arg_count(struct request *rq, unsigned i, unsigned max, struct ask *ask);
-/* @max: at most sizeof ask->text. */
-bool arg_text(struct request *rq, unsigned i, const char *what, unsigned max, struct ask *ask);
-/* The shard's part: entries, encoded already, to @text. */
-void walk_answer(struct shard *s, const struct ask *ask, struct tally *t, struct buf *text);
-void walk_reply(const struct shard *s, const struct ask *ask, const struct tally *t,
-	const struct buf *text, size_t unsent_bytes, struct buf *b);
-
-/* ---- command_info.c ---- */
-/* Of a node, or NULL: nothing is known of it. */
-const struct tally_peer *tally_find(const struct tally *t, uint8_t node);
-/* Bits of struct ask.sections for these arguments; 0: none of them is known. */
-uint32_t info_sections(uint32_t argc, const struct bytes *argv);
-void info_text(const struct shard *s, const struct tally *t, const struct ask *ask, struct buf *b);
-void nodes_reply(const struct shard *s, const struct tally *t, bool resp3, struct buf *b);
-/* STATS: a shard's part, and all of it. */
-void stats_answer(const struct shard *s, struct tally *t, struct buf *text);
-void stats_reply(const struct shard *s, const struct tally *t, const struct ask *ask,
-	const struct buf *text, bool resp3, struct buf *b);
-
-/* ---- hot_command.c ---- */
-enum run hot_command(struct request *rq);
-/* A shard's part, and the reply made of all. */
-void hot_answer(struct shard *s, const struct ask *ask, struct tally *t, struct buf *text);
-void hot_reply(const struct ask *ask, const struct buf *text, bool resp3, struct buf *b);
-
-/* ---- times_command.c ---- */
-enum run times_command(struct request *rq);
-/* A shard's part, and the reply made of all. */
-void times_answer(const struct shard *s, struct tally *t, struct buf *text);
-void times_reply(const struct buf *text, bool resp3, struct buf *b);
 
 /* ---- handlers: lock_commands.c ---- */
 enum run lock_command(struct request *rq);

@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 #include <stdlib.h>
 

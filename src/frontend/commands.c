@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -335,7 +335,7 @@ static enum run run_handler(struct request *rq)
 	if ((rq->command->flags & CMD_BARRIER) != 0 && rq->conn->unfinished > 0)
 		return RUN_WAIT;
 	enum run ret = rq->command->run(rq);
-	c->commands += ret != RUN_WAIT && ret != RUN_CROWDED;
+	c->commands += ret < RUN_WAIT;
 	return ret;
 }
 

@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -399,6 +399,12 @@ static void answer_guest(const struct guest *guest, struct bytes reply)
 	guest->answer(guest, &r);
 }
 
+static void end_walk(struct shard *s, const struct ask *ask)
+{
+	if (is_walk(ask))
+		s->clients->walkers.under_way = false;
+}
+
 static void gather_finish(struct shard *s, struct call *call)
 {
 	struct gather *g = call->gather;
@@ -406,6 +412,8 @@ static void gather_finish(struct shard *s, struct call *call)
 	uint32_t slot = call->slot;
 	bool resp3 = call->resp3;
 	call_free(s->clients, call);
+	if (g->guest.answer == NULL)
+		end_walk(s, &g->ask);
 	if (conn != NULL && !conn->closing) {
 		/* Always by way of scratch: how long it gets is known afterwards. */
 		struct buf *b = &s->clients->scratch;
@@ -472,12 +480,15 @@ static enum run start(struct request *rq, struct ask *ask, unsigned first, unsig
 	struct client_conn *conn = rq->conn;
 	if (crowded(s, conn, first, end))
 		return RUN_CROWDED;
+	if (is_walk(ask) && !walkers_admit(&rq->c->walkers, conn))
+		return RUN_WALK;
 	struct call *call = call_new(s, conn);
 	struct gather *g = calloc(1, sizeof *g);
 	if (call == NULL || g == NULL || !pending_push(conn, &call->slot)) {
 		if (call != NULL)
 			call_free(rq->c, call);
 		free(g);
+		end_walk(s, ask);
 		resp_error(rq->out, "LIMIT too many commands in flight; retry later");
 		return RUN_DONE;
 	}

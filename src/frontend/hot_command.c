@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 /* HOT: the keys with the most operations, and the longest lines. Each shard names its own; a key
  * belongs to one of them, so whoever is first of all is first there. */

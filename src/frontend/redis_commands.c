@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 /* Locks in the words of Redis. */
 

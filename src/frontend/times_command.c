@@ -1,5 +1,5 @@
 /* TIMES: how long grants, waits and holds took, all shards together. */
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 /* TIMES */
 enum run times_command(struct request *rq)

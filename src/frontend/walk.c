@@ -1,4 +1,4 @@
-#include "frontend/client.h"
+#include "frontend/gather.h"
 
 /* SCAN and LOCKS: walks through this node's copy, a few segments of one shard's table a call. The
  * shard that was asked writes its part of the reply itself, in the dialect of who asks. */

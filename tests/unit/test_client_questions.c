@@ -135,6 +135,37 @@ static void test_client_questions_walks_in_pieces_share_a_turn(void **state)
 	expect_start(x, "*2\r\n");
 }
 
+/* Danger: hundreds of connections walk in one loop; or one with a pipeline keeps the others out. */
+static void test_client_questions_walkers_take_turns(void **state)
+{
+	struct wire *first = dial(0), *second = dial(0), *third = dial(0);
+	queue(first, "SCAN 0");
+	say(first, "SCAN 0");
+	say(second, "SCAN 0");
+	say(third, "SCAN 0");
+	struct wire *const order[] = {first, second, third, first};
+	for (size_t i = 0; i < sizeof order / sizeof order[0]; i++, turn()) {
+		expect_start(order[i], "*2\r\n");
+		assert_int_equal(
+			first->link.out.len + second->link.out.len + third->link.out.len, 0);
+	}
+	assert_true(clients_wait_ns(first->s) == UINT64_MAX);
+}
+
+/* Danger: clients that hang up at once fill the mail of another thread with answers. */
+static void test_client_questions_walk_of_a_client_that_left_counts(void **state)
+{
+	struct wire *gone = dial(0), *next = dial(0);
+	say(gone, "SCAN 1");
+	hang_up(gone);
+	clients_work(next->s);
+	say(next, "SCAN 0");
+	expect(next, "");
+	assert_int_not_equal(clients_wait_ns(next->s), 0);
+	turns(3);
+	expect_start(next, "*2\r\n");
+}
+
 static void test_client_questions_list_and_kill(void **state)
 {
 	(void)state;
@@ -185,6 +216,8 @@ int main(void)
 		TEST(test_client_questions_a_walk_ends_the_turn),
 		TEST(test_client_questions_a_long_pattern_looks_at_fewer_keys),
 		TEST(test_client_questions_walks_in_pieces_share_a_turn),
+		TEST(test_client_questions_walkers_take_turns),
+		TEST(test_client_questions_walk_of_a_client_that_left_counts),
 		TEST(test_client_questions_list_and_kill),
 		TEST(test_client_questions_gone_during_question),
 	};
