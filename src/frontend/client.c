@@ -221,8 +221,7 @@ static enum block why_not(const struct shard *s, const struct client_conn *conn,
 	if (conn->unfinished >= FAIR_UNFINISHED &&
 		s->clients->calls_used > s->clients->calls_max / 2)
 		return BLOCK_CALL;
-	/* An inline request may be unescaped in place and so cannot be parsed twice: only begin
-	 * when nothing can stop it. */
+	/* A plain line begins only when no earlier command and no mail can stop it. */
 	if (first != '*') {
 		if (conn->unfinished > 0)
 			return BLOCK_CALL;
@@ -333,6 +332,20 @@ static enum step run_one(
 	}
 }
 
+/* The parser unescapes a plain line in place. A walk that has to wait is parsed again. */
+__attribute__((noinline)) static enum step run_line(
+	struct shard *s, struct client_conn *conn, uint8_t *p, size_t len, size_t *ret_used)
+{
+	uint8_t line[RESP_INLINE_MAX_BYTES];
+	const uint8_t *end = memchr(p, '\n', len < sizeof line ? len : sizeof line);
+	size_t bytes = end == NULL ? 0 : (size_t)(end - p);
+	memcpy(line, p, bytes);
+	enum step step = run_one(s, conn, p, len, ret_used);
+	if (step == STEP_STOP)
+		memcpy(p, line, bytes);
+	return step;
+}
+
 /* Parse whole requests ahead and ask for the cache lines of their keys, for all of them before the
  * first one runs: a table far larger than the caches answers several misses in the time of one.
  * Inline requests are parsed once only, just before they run. */
@@ -418,8 +431,10 @@ static size_t run_input(struct shard *s, struct client_conn *conn, const uint8_t
 			const struct ahead *next = &c->ahead[ahead++];
 			n = next->bytes;
 			step = run_parsed(s, conn, &next->request, n, next->hash, false);
-		} else {
+		} else if (p[0] == '*') {
 			step = run_one(s, conn, p, len - used, &n);
+		} else {
+			step = run_line(s, conn, p, len - used, &n);
 		}
 		if (step == STEP_END)
 			used = len;

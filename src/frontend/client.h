@@ -284,7 +284,7 @@ struct request {
 	struct clients *c;
 	struct client_conn *conn;
 	const struct command *command;
-	bool inlined;  /* a plain line: it cannot be run again */
+	bool inlined;  /* a plain line: only a walk may put it off */
 	size_t bytes;  /* as it came */
 	uint64_t hash; /* of argv[1], which is the key as a rule; 0: not known */
 	uint32_t argc;

@@ -166,6 +166,18 @@ static void test_client_questions_walk_of_a_client_that_left_counts(void **state
 	expect_start(next, "*2\r\n");
 }
 
+/* Danger: its quotes are gone when it is parsed again, and the client is closed. */
+static void test_client_questions_walk_in_a_plain_line_can_wait(void **state)
+{
+	static const char line[] = "SCAN 0 MATCH \"k?1\"\r\n";
+	struct wire *first = dial(0), *second = dial(0);
+	say(first, "SCAN 0");
+	send_bytes(second, line, sizeof line - 1);
+	expect(second, "");
+	turn();
+	expect(second, "*2\r\n$1\r\n4\r\n*1\r\n$3\r\nk01\r\n");
+}
+
 static void test_client_questions_list_and_kill(void **state)
 {
 	(void)state;
@@ -218,6 +230,7 @@ int main(void)
 		TEST(test_client_questions_walks_in_pieces_share_a_turn),
 		TEST(test_client_questions_walkers_take_turns),
 		TEST(test_client_questions_walk_of_a_client_that_left_counts),
+		TEST(test_client_questions_walk_in_a_plain_line_can_wait),
 		TEST(test_client_questions_list_and_kill),
 		TEST(test_client_questions_gone_during_question),
 	};
