@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "cluster_fixture.h"
+#include "engine/operation/operation.h"
 
 static uint64_t observe(struct fixture *f, unsigned id, const char *key)
 {
@@ -219,6 +220,65 @@ static void test_observe_follows_a_write_that_is_undone_and_repeated(void **stat
 	fixture_free(f);
 }
 
+/* Danger: the newcomer stands between the lease and those who know it, and they hear "released". */
+static void test_observe_tells_of_an_expiry_that_a_newcomer_finds(void **state)
+{
+	struct fixture *f = fixture_new(1, NULL);
+	fixture_lock_ok(f, 1, "k", "a", 100);
+	uint64_t early = observe(f, 1, "k");
+	f->now_ns += 200 * NS_PER_MS; /* without a tick */
+	assert_string_equal(told(f, observe(f, 1, "k")), "R");
+	assert_string_equal(told(f, early), "Ga E");
+	fixture_free(f);
+}
+
+enum { CROWD = 250 };
+
+static struct fixture *crowd_observes(uint64_t tags[CROWD])
+{
+	struct fixture *f = fixture_new(1, NULL);
+	for (unsigned i = 0; i < CROWD; i++)
+		tags[i] = observe(f, 1, "k");
+	return f;
+}
+
+/* Danger: hundreds of writers beside thousands of observers stop their thread for seconds. */
+static void test_a_change_does_not_visit_observers_that_are_behind(void **state)
+{
+	uint64_t tags[CROWD];
+	struct fixture *f = crowd_observes(tags);
+	fixture_lock_ok(f, 1, "k", "a", 1000);
+	struct op *behind = op_waiting(f->node[1].engine, tags[CROWD - 10]);
+	uint32_t next = behind->q_next, prev = behind->q_prev;
+	behind->q_next = behind->q_prev = UINT32_MAX; /* a walk or a look would crash */
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "a")), OUT_OK);
+	fixture_lock_ok(f, 1, "k", "b", 1000);
+	behind->q_next = next;
+	behind->q_prev = prev;
+	engine_validate(f->node[1].engine);
+	fixture_run_ms(f, 1);
+	assert_string_equal(told(f, tags[0]), "R Ga R Gb");
+	assert_string_equal(told(f, tags[CROWD - 10]), "R Gb");
+	fixture_free(f);
+}
+
+/* Danger: an observer misses how its lease has ended, because others have looked at later ones. */
+static void test_observers_that_are_behind_hear_how_their_lease_ended(void **state)
+{
+	uint64_t tags[CROWD];
+	struct fixture *f = crowd_observes(tags);
+	fixture_lock_ok(f, 1, "k", "a", 100);
+	fixture_run_ms(f, 1);
+	f->now_ns += 200 * NS_PER_MS;
+	fixture_lock_ok(f, 1, "k", "b", 1000);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "b")), OUT_OK);
+	engine_validate(f->node[1].engine);
+	fixture_run_ms(f, 1);
+	assert_string_equal(told(f, tags[0]), "R Ga E Gb R");
+	assert_string_equal(told(f, tags[CROWD - 1]), "R Ga E");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -230,6 +290,9 @@ int main(void)
 		cmocka_unit_test(test_observers_are_limited),
 		cmocka_unit_test(test_observe_sees_a_lease_that_a_report_lengthens),
 		cmocka_unit_test(test_observe_follows_a_write_that_is_undone_and_repeated),
+		cmocka_unit_test(test_observe_tells_of_an_expiry_that_a_newcomer_finds),
+		cmocka_unit_test(test_a_change_does_not_visit_observers_that_are_behind),
+		cmocka_unit_test(test_observers_that_are_behind_hear_how_their_lease_ended),
 	};
 	return cmocka_run_group_tests_name("engine_observe", tests, NULL, NULL);
 }

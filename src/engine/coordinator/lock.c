@@ -38,7 +38,7 @@ void lock_start(struct engine *e, struct op *op)
 	}
 	if (op->wait)
 		op->place = ballot_next(e);
-	if (op->wait && !queue_join(e, op, false)) {
+	if (op->wait && !queue_join(e, op)) {
 		op_reply(e, op, OUT_LIMIT)->limit = "waiters of this key";
 		op_free(e, op);
 		return;
@@ -450,7 +450,7 @@ static void go_behind(struct engine *e, struct op *op)
 	queue_leave(e, op);
 	op->place = ballot_next(e);
 	op->owner = op->attempts = op->patience = 0;
-	CHECK(queue_join(e, op, false));
+	CHECK(queue_join(e, op));
 	wait_in_queue(e, op);
 }
 

@@ -353,8 +353,9 @@ void ops_tick(struct engine *e)
 
 void ops_run(struct engine *e)
 {
-	while (e->ops.run_head != 0) {
-		if (!effects_room(e)) {
+	for (unsigned done = 0; e->ops.run_head != 0; done++) {
+		/* A watcher that finds nothing new makes no effect. */
+		if (!effects_room(e) || (done >= STEP_LOOKS_MAX && e->ops.last_watcher != 0)) {
 			e->out.fx->watchers_left = e->ops.last_watcher != 0;
 			return;
 		}

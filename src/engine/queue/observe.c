@@ -1,6 +1,9 @@
 /* OBSERVE: a client that is told of all that becomes of a key, as far as this node's copy shows it.
- * It is in the watch list of the key's queue; whenever something may have changed it looks at
- * what is there, after the step that changed it, and tells what is new since it looked last. */
+ * It is in the key's queue; whenever something may have changed it looks at what is there, after
+ * the step that changed it, and tells what is new since it looked last.
+ *
+ * Each look moves an observer to the end of its list. So a change finds those that have looked
+ * since the one before at that end, and costs nothing for thousands that are still behind. */
 #include "engine/queue/queue.h"
 
 /* What an observer has been told last. */
@@ -41,7 +44,7 @@ static bool look(struct engine *e, const struct op *op, struct lease **ret)
 	return !key_is_in_doubt(e, op);
 }
 
-void observe_look(struct engine *e, struct op *op)
+static void tell_news(struct engine *e, struct op *op)
 {
 	struct lease *l;
 	bool known = look(e, op, &l);
@@ -72,11 +75,23 @@ void observe_look(struct engine *e, struct op *op)
 	op->end_ns = UINT64_MAX; /* told by key_lease_over() */
 }
 
+void observe_look(struct engine *e, struct op *op)
+{
+	struct queue *q = op_queue(e, op);
+	/* It moves first: the look may end a lease, and so walk the list. */
+	queue_unlink(e, op);
+	queue_append(e, op);
+	op->shown_n = q->shown_n;
+	tell_news(e, op);
+	if (op->uid.n > q->shown_n)
+		op->shown_n = q->shown_n = op->uid.n;
+}
+
 void observe_start(struct engine *e, struct op *op)
 {
 	e->queues.n_observers++;
 	op->state = OPS_WATCH;
-	if (e->queues.n_observers > observers_max(e) || !queue_join(e, op, true)) {
+	if (e->queues.n_observers > observers_max(e) || !queue_join(e, op)) {
 		op_reply(e, op, OUT_LIMIT)->limit = "observers";
 		op_free(e, op);
 		return;
@@ -92,35 +107,37 @@ static const struct queue *queue_of_key(const struct engine *e, struct bytes key
 void queue_lease_over(struct engine *e, const struct lease *l)
 {
 	const struct queue *q = queue_of_key(e, lease_key(l));
-	for (uint32_t i = q == NULL ? 0 : q->watch_head; i != 0;) {
+	for (uint32_t i = q == NULL ? 0 : q->observe_tail; i != 0; i = op_at(e, i - 1)->q_prev) {
 		struct op *op = op_at(e, i - 1);
-		i = op->q_next;
-		if (op->kind == OP_OBSERVE && ballot_eq(op->uid, lease_uid(l)))
+		if (op->shown_n < l->token)
+			return; /* nobody knew this lease when it, or one before it, looked last */
+		if (ballot_eq(op->uid, lease_uid(l)))
 			op->end_ns = l->end_ns;
 	}
 }
 
-static void wake_observers(struct engine *e, const struct queue *l)
+void observers_wake(struct engine *e, const struct queue *q)
 {
-	for (uint32_t i = l->watch_head; i != 0;) {
-		struct op *op = op_at(e, i - 1);
-		i = op->q_next;
-		if (op->kind == OP_OBSERVE)
-			op_run_later(e, op);
+	uint32_t first = 0;
+	for (uint32_t i = q->observe_tail; i != 0 && !op_at(e, i - 1)->in_run;) {
+		first = i;
+		i = op_at(e, i - 1)->q_prev;
 	}
+	for (uint32_t i = first; i != 0; i = op_at(e, i - 1)->q_next)
+		op_run_later(e, op_at(e, i - 1));
 }
 
 void queue_key_changed(struct engine *e, struct bytes key)
 {
 	const struct queue *l = queue_of_key(e, key);
 	if (l != NULL)
-		wake_observers(e, l);
+		observers_wake(e, l);
 }
 
 static void wake_queue(void *arg, struct map_slot entry)
 {
 	struct engine *e = arg;
-	wake_observers(e, &e->queues.pool[entry.value]);
+	observers_wake(e, &e->queues.pool[entry.value]);
 }
 
 void queue_all_changed(struct engine *e)
@@ -146,6 +163,8 @@ void observe_validate(const struct engine *e, const struct op *op)
 	const struct lease *l = entry_of(e, op);
 	bool over =
 		l != NULL && e->now.slow_ns >= l->end_ns; /* its turn to be cleared away comes */
+	const struct op *before = op->q_prev == 0 ? op : op_at(e, op->q_prev - 1);
+	CHECK(before->in_run >= op->in_run && before->shown_n <= op->shown_n);
 	if (op->in_run || over)
 		return;
 	if (!slot_readable(e, op->slot) || (l != NULL && !lease_is_live(l))) {

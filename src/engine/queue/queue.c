@@ -1,5 +1,6 @@
 /* The waiters of a key at this node. LOCK WAIT is served first come, first served, and only the
- * first one has an attempt running. WAITFOR, WAITRELEASE and OBSERVE are in a list of their own. */
+ * first one has an attempt running. WAITFOR and WAITRELEASE are in a second list, OBSERVE in a
+ * third. */
 #include "engine/queue/queue.h"
 
 void queues_init(struct engine *e)
@@ -16,7 +17,8 @@ uint64_t queue_hash(const void *owner, uint32_t value)
 
 static struct op *first_of(const struct engine *e, const struct queue *l)
 {
-	return op_at(e, (l->lock_head != 0 ? l->lock_head : l->watch_head) - 1);
+	uint32_t watcher = l->watch_head != 0 ? l->watch_head : l->observe_head;
+	return op_at(e, (l->lock_head != 0 ? l->lock_head : watcher) - 1);
 }
 
 struct queue *queue_look_up(const struct engine *e, uint64_t hash, struct bytes key)
@@ -52,7 +54,36 @@ void queue_drop(struct engine *e, struct queue *q)
 	e->queues.free = index + 1;
 }
 
-bool queue_join(struct engine *e, struct op *op, bool watch)
+struct ends {
+	uint32_t *head, *tail;
+};
+
+static struct ends list_of(struct queue *q, const struct op *op)
+{
+	if (op->kind == OP_OBSERVE)
+		return (struct ends){&q->observe_head, &q->observe_tail};
+	if (op->state == OPS_WATCH)
+		return (struct ends){&q->watch_head, &q->watch_tail};
+	return (struct ends){&q->lock_head, &q->lock_tail};
+}
+
+void queue_append(struct engine *e, struct op *op)
+{
+	struct ends list = list_of(op_queue(e, op), op);
+	op->q_next = 0;
+	op->q_prev = *list.tail;
+	*(op->q_prev != 0 ? &op_at(e, op->q_prev - 1)->q_next : list.head) = op->index + 1;
+	*list.tail = op->index + 1;
+}
+
+void queue_unlink(struct engine *e, const struct op *op)
+{
+	struct ends list = list_of(op_queue(e, op), op);
+	*(op->q_prev != 0 ? &op_at(e, op->q_prev - 1)->q_next : list.head) = op->q_next;
+	*(op->q_next != 0 ? &op_at(e, op->q_next - 1)->q_prev : list.tail) = op->q_prev;
+}
+
+bool queue_join(struct engine *e, struct op *op)
 {
 	CHECK(!op->in_queue);
 	struct queue *l = queue_find(e, op->hash, op_key(e, op));
@@ -62,21 +93,12 @@ bool queue_join(struct engine *e, struct op *op, bool watch)
 		l = queue_new(e, op->hash);
 	if (l == NULL)
 		return false;
-	uint32_t me = op->index + 1;
-	uint32_t *head = watch ? &l->watch_head : &l->lock_head;
-	uint32_t *tail = watch ? &l->watch_tail : &l->lock_tail;
 	op->queue = (uint32_t)(l - e->queues.pool) + 1;
-	op->q_next = 0;
-	op->q_prev = *tail;
-	if (*tail != 0)
-		op_at(e, *tail - 1)->q_next = me;
-	else
-		*head = me;
-	*tail = me;
+	queue_append(e, op);
 	op->in_queue = true;
 	l->count++;
-	l->watchers += watch;
-	e->queues.n_heads += l->lock_head == me;
+	l->watchers += op->state == OPS_WATCH;
+	e->queues.n_heads += l->lock_head == op->index + 1;
 	e->queues.n_waiters += op->kind != OP_OBSERVE;
 	return true;
 }

@@ -11,8 +11,11 @@ static inline struct queue *queue_find(const struct engine *e, uint64_t hash, st
 {
 	return e->queues.map.count == 0 ? NULL : queue_look_up(e, hash, key);
 }
-/* Join the waiters of the key, or those who watch it. False: full. */
-bool queue_join(struct engine *e, struct op *op, bool watch);
+/* Join the waiters of the key, or in OPS_WATCH those who watch it. False: full. */
+bool queue_join(struct engine *e, struct op *op);
+/* Put @op at the end of its list in op_queue(); take it out of that list. Neither counts it. */
+void queue_append(struct engine *e, struct op *op);
+void queue_unlink(struct engine *e, const struct op *op);
 /* Free an empty queue. */
 void queue_drop(struct engine *e, struct queue *q);
 bool queue_is_head(const struct engine *e, const struct op *op);
@@ -113,6 +116,8 @@ bool key_is_in_doubt(struct engine *e, const struct op *op);
 void observe_start(struct engine *e, struct op *op);
 /* Tell the client what has changed since it was told last. */
 void observe_look(struct engine *e, struct op *op);
+/* All observers of the key look at the end of this step. */
+void observers_wake(struct engine *e, const struct queue *q);
 void observe_validate(const struct engine *e, const struct op *op);
 __attribute__((cold)) void queue_key_changed(struct engine *e, struct bytes key);
 void queue_all_changed(struct engine *e);

@@ -370,24 +370,13 @@ void queue_leave(struct engine *e, struct op *op)
 	if (!op->in_queue)
 		return;
 	struct queue *l = op_queue(e, op);
-	uint32_t me = op->index + 1;
-	bool was_lock_head = l->lock_head == me;
-	bool watch = op->state == OPS_WATCH;
-	uint32_t *head = watch ? &l->watch_head : &l->lock_head;
-	uint32_t *tail = watch ? &l->watch_tail : &l->lock_tail;
-	if (op->q_prev != 0)
-		op_at(e, op->q_prev - 1)->q_next = op->q_next;
-	else
-		*head = op->q_next;
-	if (op->q_next != 0)
-		op_at(e, op->q_next - 1)->q_prev = op->q_prev;
-	else
-		*tail = op->q_prev;
+	bool was_lock_head = l->lock_head == op->index + 1;
+	queue_unlink(e, op);
 	op->in_queue = false;
 	op->queue = 0;
 	e->queues.n_waiters -= op->kind != OP_OBSERVE;
 	l->count--;
-	l->watchers -= watch;
+	l->watchers -= op->state == OPS_WATCH;
 	uint32_t next = l->lock_head;
 	e->queues.n_heads -= was_lock_head && next == 0;
 	if (l->count == 0)

@@ -72,6 +72,7 @@ static void look_again(void *arg, struct map_slot entry)
 		op_run_later(e, head); /* it may have lacked only the vote of this master */
 	for (uint32_t i = l->watch_head; i != 0; i = op_at(e, i - 1)->q_next)
 		op_run_later(e, op_at(e, i - 1));
+	observers_wake(e, l);
 }
 
 void queue_slot_copied(struct engine *e, uint16_t slot)
@@ -112,7 +113,7 @@ void watch_start(struct engine *e, struct op *op)
 	if (held)
 		op->uid = lease_uid(l);
 	op->state = OPS_WATCH;
-	if (!queue_join(e, op, true)) {
+	if (!queue_join(e, op)) {
 		op_reply(e, op, OUT_LIMIT)->limit = "waiters of this key";
 		op_free(e, op);
 		return;

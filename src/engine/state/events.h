@@ -245,7 +245,7 @@ enum { EFFECTS_MAX = 64 };
 /* Views in effects stay valid until the next step. */
 struct effects {
 	unsigned n;
-	/* Not 0: the effects are full, and a watcher has yet to look at its key. Any other event
+	/* Not 0: the step is full, and a watcher has yet to look at its key. Any other event
 	 * than EV_GO_ON may change the key before it does. */
 	unsigned watchers_left;
 	struct effect v[EFFECTS_MAX];

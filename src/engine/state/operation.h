@@ -135,7 +135,10 @@ struct op {
 		struct version base_guard; /* ... RELEASE: the guard that first removed a copy */
 	};
 	uint64_t backoff_ns;
-	uint64_t place;   /* LOCK WAIT: in line, over all nodes */
+	union {
+		uint64_t place;   /* LOCK WAIT: in line, over all nodes */
+		uint64_t shown_n; /* OBSERVE: that of its queue after its last look */
+	};
 	struct version b; /* running PREPARE/ACCEPT ballot, or guard */
 	uint8_t adopted;  /* LOCK IDEMPOTENT: how its last EXTEND has failed, enum outcome; 0: none
 			     has */

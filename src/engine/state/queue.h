@@ -18,12 +18,14 @@ struct op;
 /* The waiters of one key at this node. */
 struct queue {
 	uint64_t hash;
-	uint32_t lock_head, lock_tail;   /* LOCK WAIT; op index + 1 */
-	uint32_t watch_head, watch_tail; /* WAITFOR, WAITRELEASE, OBSERVE */
-	uint32_t count, watchers;        /* in both lists; in the second */
+	uint32_t lock_head, lock_tail;       /* LOCK WAIT; op index + 1 */
+	uint32_t watch_head, watch_tail;     /* WAITFOR, WAITRELEASE */
+	uint32_t observe_head, observe_tail; /* OBSERVE, in the order of their last looks */
+	uint32_t count, watchers;            /* in all lists; in the last two */
 	uint32_t next_free;
 	uint64_t first_until; /* a waiter with a lower place is before all that the queue owner
 			       * knows of */
+	uint64_t shown_n;     /* the highest token that an observer has been told */
 	/* These outlive a head; fast clock. */
 	uint64_t news_ns;     /* a head has last tried, or a lock has begun or ended here */
 	uint64_t reminded_ns; /* a new head has last reminded the queue owner */

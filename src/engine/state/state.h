@@ -33,6 +33,7 @@ enum {
 	NAMES_SWEEP = 16,      /* and how many of the others go at a time */
 	EXPIRY_BATCH = 16,     /* entries whose end is looked at together */
 	STEP_EFFECTS = 40,     /* room kept for the effects of a batch of actions */
+	STEP_LOOKS_MAX = 64,   /* of watchers at their keys */
 	BACKOFF_CAP_MS = 50,
 	SYNC_SEGMENTS = 16, /* of the table, looked at for one report or one slice of settling */
 	DOUBT_PARTS = 8,    /* a SHADOW is asked about after T_att over this */
