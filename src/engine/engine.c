@@ -340,7 +340,10 @@ static void send_vote(
 		reply->flags |= MSG_WAITED;
 	if (e->tickets.used != 0 && m->type == MSG_TRYLOCK && reply->verdict == VERDICT_HELD)
 		ticket_refused(e, hash, m->key, to);
-	send_node(e, to, reply);
+	if (msg_is_plain_vote(reply))
+		send_plain_vote(e, to, reply);
+	else
+		send_node(e, to, reply);
 }
 
 static void note_sender(struct engine *e, uint8_t from)

@@ -64,8 +64,12 @@ static void carry_out_one(struct shard *s, const struct effect *fx)
 
 static void carry_out(struct shard *s)
 {
-	for (const struct effect *fx = s->fx.v, *end = fx + s->fx.n; fx < end; fx++)
-		carry_out_one(s, fx);
+	for (const struct effect *fx = s->fx.v, *end = fx + s->fx.n; fx < end;) {
+		if (effect_is_plain_vote(fx))
+			fx += peers_send_votes(s, fx, (unsigned)(end - fx));
+		else
+			carry_out_one(s, fx++);
+	}
 }
 
 /* ---- mail ---- */

@@ -9,6 +9,9 @@ void peers_free(struct shard *s);
 /* Queue a message for each node; encoded once per link into the frame of this loop. A node without
  * a link is skipped (the protocol takes it as loss). */
 void peers_send(struct shard *s, const uint8_t *to, unsigned n, const struct msg *m);
+/* The same for the plain vote of @fx, and for those of the next @n - 1 effects that follow it to
+ * the same node. Returns how many effects are done, one at least. */
+unsigned peers_send_votes(struct shard *s, const struct effect *fx, unsigned n);
 void peers_adopt(struct shard *s, const struct mail_adopt *a);
 ssize_t peers_data(struct shard *s, struct link *link, const uint8_t *data, size_t len);
 void peers_close(struct shard *s, struct link *link);

@@ -227,6 +227,12 @@ static void send_encoded(struct shard *s, uint8_t node, struct bytes msg)
 	memcpy(p + sizeof head, msg.p, msg.len);
 }
 
+/* This thread has the link, and its backlog is short. */
+static bool is_direct(const struct shard *s, const struct peer *peer)
+{
+	return peer->used_index == s->cfg.index && !link_is_watched(peer->own);
+}
+
 void peers_send(struct shard *s, const uint8_t *to, unsigned n, const struct msg *m)
 {
 	struct peers *p = s->peers;
@@ -238,8 +244,7 @@ void peers_send(struct shard *s, const uint8_t *to, unsigned n, const struct msg
 		const struct peer *peer = p->peer[to[i]];
 		if (peer == NULL || peer->used == NULL)
 			continue;
-		if (encoded.len == 0 && peer->used_index == s->cfg.index &&
-			!link_is_watched(peer->own)) {
+		if (encoded.len == 0 && is_direct(s, peer)) {
 			encoded = link_encode(s, peer->own, m);
 			continue;
 		}
@@ -251,6 +256,15 @@ void peers_send(struct shard *s, const uint8_t *to, unsigned n, const struct msg
 		}
 		send_encoded(s, to[i], encoded);
 	}
+}
+
+unsigned peers_send_votes(struct shard *s, const struct effect *fx, unsigned n)
+{
+	const struct peer *peer = s->peers->peer[fx->send.to[0]];
+	if (peer != NULL && peer->used != NULL && is_direct(s, peer))
+		return link_encode_votes(s, peer->own, fx, n);
+	peers_send(s, fx->send.to, 1, &fx->send.msg);
+	return 1;
 }
 
 static void peer_out_mail(struct shard *s, const uint8_t *body, size_t bytes)

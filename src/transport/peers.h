@@ -167,6 +167,9 @@ void link_append(struct shard *s, struct peer_link *pl, struct bytes msg, uint64
 /* The same with @m, whatever the backlog. Returns its bytes there, until more is appended; none: it
  * is lost. */
 struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg *m);
+/* peers_send_votes() on this link, whatever the backlog. */
+unsigned link_encode_votes(
+	struct shard *s, struct peer_link *pl, const struct effect *fx, unsigned n);
 /* Make the peer look for what it has missed. No frame is open. */
 void link_tell_loss(struct shard *s, struct peer_link *pl);
 /* After each loop, while drain_due is set. */

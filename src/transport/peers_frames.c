@@ -1,6 +1,8 @@
 /* Frames out: the bytes to other nodes, and what tells their age. */
 #include "transport/peers.h"
 
+#include <errno.h>
+
 #include "base/log.h"
 
 static const uint64_t heartbeat_ns = (uint64_t)HEARTBEAT_MS * 1000 * 1000;
@@ -171,6 +173,28 @@ struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg
 	int result = msg_encode(out, m);
 	link_written(s, pl, result, s->now.mclk);
 	return result == 0 ? bytes_of(out->data + at, out->len - at) : (struct bytes){0};
+}
+
+unsigned link_encode_votes(
+	struct shard *s, struct peer_link *pl, const struct effect *fx, unsigned n)
+{
+	size_t most_bytes = (size_t)n * MSG_HEAD_BYTES;
+	struct buf *out = link_room(s, pl, most_bytes);
+	if (out == NULL)
+		return 1;
+	uint8_t *p = buf_reserve(out, most_bytes);
+	if (p == NULL) {
+		link_written(s, pl, -ENOBUFS, s->now.mclk);
+		return 1;
+	}
+	uint8_t to = pl->node;
+	size_t done = 0;
+	do
+		msg_encode_plain_vote(p + done * MSG_HEAD_BYTES, &fx[done].send.msg);
+	while (++done < n && effect_is_plain_vote(&fx[done]) && fx[done].send.to[0] == to);
+	out->len += done * MSG_HEAD_BYTES;
+	pl->count += (uint32_t)done;
+	return (unsigned)done;
 }
 
 /* A frame that echoes no time is too old. The peer drops its message unread, and compares. */

@@ -19,7 +19,6 @@
  * then the fields named by `has`, in the order of its bits, then key, value, name. */
 enum {
 	FRAME_MAGIC = 0x464b434c, /* "LCKF" */
-	MSG_HEAD_BYTES = 24,
 };
 
 enum {
@@ -157,24 +156,11 @@ enum {
 	USUAL_RELEASE = SHAPE(MSG_RELEASE, HAS_UID | HAS_B),
 };
 
-static bool has_seldom(const struct msg *m)
-{
-	return (m->prev.n | m->prev.cid | m->b.n | m->b.cid | m->b.seq | m->n | m->op_id |
-		       m->remaining_ns | m->held_ns | m->cursor) != 0;
-}
-
-/* True if put_head() writes all of @m. */
-static bool is_bare(const struct msg *m)
-{
-	return !has_seldom(m) && (m->uid.n | m->uid.cid) == 0 &&
-	       (m->lease_ms | m->node | m->key.len | m->value.len | m->name.len) == 0;
-}
-
 static unsigned msg_has(const struct msg *m)
 {
 	unsigned often = (unsigned)((m->uid.n | m->uid.cid) != 0) * HAS_UID |
 			 (unsigned)(m->lease_ms != 0) * HAS_LEASE;
-	if (!has_seldom(m))
+	if (!msg_has_seldom(m))
 		return often;
 	return often | (unsigned)((m->prev.n | m->prev.cid) != 0) * HAS_PREV |
 	       (unsigned)((m->b.n | m->b.cid | m->b.seq) != 0) * HAS_B |
@@ -337,17 +323,12 @@ static void put_head(uint8_t *p, const struct msg *m, size_t len)
 	put_u64(p + 16, m->req);
 }
 
-/* A vote in favour is a head, and nothing in its second third. */
-static int encode_bare_reply(struct buf *b, const struct msg *m)
+/* It is a head, and nothing in its second third. */
+void msg_encode_plain_vote(uint8_t *p, const struct msg *m)
 {
-	CHECK(m->slot < SLOTS_MAX && reply_valid(m));
-	uint8_t *p = buf_reserve(b, MSG_HEAD_BYTES);
-	if (p == NULL)
-		return -ENOBUFS;
-	b->len += MSG_HEAD_BYTES;
+	CHECK_SLOW(m->type == MSG_REPLY && m->slot < SLOTS_MAX && msg_is_head_only(m));
 	put_head(p, m, MSG_HEAD_BYTES);
 	put_u64(p + 8, 0);
-	return 0;
 }
 
 static FOLDED int encode(struct buf *b, const struct msg *m, unsigned shape)
@@ -374,8 +355,6 @@ static FOLDED int encode(struct buf *b, const struct msg *m, unsigned shape)
 
 int msg_encode(struct buf *b, const struct msg *m)
 {
-	if (m->type == MSG_REPLY && is_bare(m))
-		return encode_bare_reply(b, m);
 	unsigned shape = SHAPE(m->type, msg_has(m));
 	switch (shape) {
 	case USUAL_TRYLOCK:
@@ -427,7 +406,7 @@ static FOLDED int decode(
 /* @len covers the head at least. */
 static int decode_any(const uint8_t *p, size_t len, struct msg *ret)
 {
-	/* As encode_bare_reply() writes it. */
+	/* As msg_encode_plain_vote() writes it. */
 	if (get_u16(p) == MSG_HEAD_BYTES && get_u64(p + 8) == 0 && p[2] == MSG_REPLY) {
 		get_head(p, ret);
 		return ret->slot < SLOTS_MAX && reply_valid(ret) ? 0 : -EBADMSG;

@@ -10,9 +10,10 @@
 enum {
 	FRAME_HEADER_BYTES = 96,
 	FRAME_MAX_BYTES = 1 << 20, /* a whole frame, header included */
-	MSG_MAX_BYTES = 8192,      /* one encoded message */
-	HELLO_PREFIX_BYTES = 12,   /* magic u64, body length u32 */
-	HELLO_MAX_BYTES = 4096,    /* prefix included */
+	MSG_HEAD_BYTES = 24,
+	MSG_MAX_BYTES = 8192,    /* one encoded message */
+	HELLO_PREFIX_BYTES = 12, /* magic u64, body length u32 */
+	HELLO_MAX_BYTES = 4096,  /* prefix included */
 	PROTOCOL_VERSION = 4,
 };
 
@@ -59,6 +60,9 @@ int frame_header_decode(const uint8_t *p, size_t len, struct frame_header *ret);
 /* Append one message. 0; -ENOBUFS: the buffer is full; nothing changed then. A message that the
  * decoder would refuse is a programmer error: CHECK. */
 int msg_encode(struct buf *b, const struct msg *m);
+
+/* Write MSG_HEAD_BYTES at @p, as msg_encode() would. @m is a plain vote. */
+void msg_encode_plain_vote(uint8_t *p, const struct msg *m);
 
 /* Decode one message from [p, p+len); *ret_used bytes were taken. Views point into @p.
  * 0 or -EBADMSG (truncated, unknown type or verdict, a length or ballot beyond its limit,

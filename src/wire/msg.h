@@ -168,6 +168,28 @@ static inline bool msg_is_on_detour(const struct msg *m)
 	return (types >> m->type & 1) != 0 && m->node != 0;
 }
 
+/* True if it has a field that a TRYLOCK and its vote do without. */
+static inline bool msg_has_seldom(const struct msg *m)
+{
+	return (m->prev.n | m->prev.cid | m->b.n | m->b.cid | m->b.seq | m->n | m->op_id |
+		       m->remaining_ns | m->held_ns | m->cursor) != 0;
+}
+
+/* True if it has nothing but type, verdict, flags, slot, req_type and req. */
+static inline bool msg_is_head_only(const struct msg *m)
+{
+	return !msg_has_seldom(m) && (m->uid.n | m->uid.cid) == 0 &&
+	       (m->lease_ms | m->node | m->key.len | m->value.len | m->name.len) == 0;
+}
+
+/* An ACK to a TRYLOCK or a RELEASE that tells of no later lock: four of the ten messages of a lock
+ * and its release. A master gives it a head only. */
+static inline bool msg_is_plain_vote(const struct msg *m)
+{
+	return m->verdict == VERDICT_ACK && !(m->flags & MSG_HAS_VALUE) &&
+	       (m->req_type == MSG_TRYLOCK || m->req_type == MSG_RELEASE);
+}
+
 /* Zero a message on the hot path. The compiler makes a loop of one long memset, and plain stores of
  * short ones. */
 static inline void msg_clear(struct msg *m)

@@ -502,6 +502,46 @@ static void test_peers_drop_a_link_for_what_another_shard_finds(void **state)
 	node_fini(&n);
 }
 
+static void queue_vote(struct engine *e, uint8_t to, uint64_t req)
+{
+	e->queue[e->queue_n++] = (struct effect){.type = FX_SEND,
+		.send = {.to_count = 1,
+			.to = {to},
+			.msg = {.type = MSG_REPLY,
+				.verdict = VERDICT_ACK,
+				.flags = MSG_WAS_LIVE,
+				.req_type = MSG_RELEASE,
+				.slot = 4,
+				.req = req}}};
+}
+
+/* Danger: a vote goes to the node of the vote before it, and counts for a round of that node. Also
+ * from a thread without the link. The stub takes the effects from the end of its queue. */
+static void test_peers_send_each_vote_of_a_run_to_its_own_node(void **state)
+{
+	struct node a, b;
+	node_init(&a, 1, 2);
+	node_init(&b, 2, 1);
+	connect_nodes(&a, &b, 0, 1);
+	node_loops(&a, 1);
+	for (unsigned thread = 0; thread < 2; thread++) {
+		struct engine *e = engine_of(&a, thread), *got = engine_of(&b, 0);
+		got->msgs = 0;
+		for (uint64_t req = 1; req <= 100; req++) {
+			queue_vote(e, req % 10 == 0 ? 9 : 2, req);
+			if (req % 25 == 0)
+				queue_msg(&a, thread, 2, "k", 0);
+		}
+		node_loops(&a, 2);
+		node_loops(&b, 1);
+		assert_int_equal(got->msgs, 90 + 4);
+		assert_true(got->last.req == 1 && got->last.slot == 4);
+		assert_true(got->last.flags == MSG_WAS_LIVE && got->last.req_type == MSG_RELEASE);
+	}
+	node_fini(&a);
+	node_fini(&b);
+}
+
 static void queue_large(struct node *n, unsigned count)
 {
 	static uint8_t value[VALUE_MAX_BYTES];
@@ -632,6 +672,7 @@ int main(void)
 		T(test_peers_mail_for_a_dead_incarnation_is_dropped),
 		T(test_peers_count_time_in_a_mailbox_as_age),
 		T(test_peers_drop_a_link_for_what_another_shard_finds),
+		T(test_peers_send_each_vote_of_a_run_to_its_own_node),
 		T(test_peers_split_what_is_too_long_for_a_frame),
 		T(test_peers_backlog_loses_large_messages_and_tells_the_peer),
 		T(test_peers_drop_a_link_whose_backlog_drains_slowly),

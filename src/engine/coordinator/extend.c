@@ -27,24 +27,22 @@ void extend_start(struct engine *e, struct op *op)
 	op->state = OPS_EXTEND;
 	op->t0_ns = e->now.fast_ns;
 	op->t0_slow_ns = e->now.slow_ns;
-	struct msg m = {
-		.type = MSG_EXTEND,
-		.lease_ms = op->ttl_ms,
-		.n = op->has_token ? op->token : 0,
-		.flags = MSG_HAS_VALUE,
-		.value = op_value(e, op),
-	};
+	struct msg unsent, *m = round_begin(e, op, mask, &unsent);
+	m->type = MSG_EXTEND;
+	m->lease_ms = op->ttl_ms;
+	m->n = op->has_token ? op->token : 0;
+	m->flags = MSG_HAS_VALUE;
+	m->value = op_value(e, op);
 	/* Too few masters may have the value for a lock. The client repeats after UNKNOWN, and
 	 * would renew these copies for as long as another master is away. */
 	if (op->compares) {
-		m.flags |= MSG_COMPARE;
-		m.lease_ms = 1;
+		m->flags |= MSG_COMPARE;
+		m->lease_ms = 1;
 	}
 	/* Of this value there may be attempts that have failed and wait for their ABORT. */
 	if (op->adopting)
-		m.uid = op->uid;
-	round_begin(e, op, &m, mask);
-	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
+		m->uid = op->uid;
+	round_self(e, op, m, op->t0_ns + e->attempt_ns);
 }
 
 static void extended(struct engine *e, struct op *op, struct ballot uid, unsigned acks)

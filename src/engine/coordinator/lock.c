@@ -54,9 +54,9 @@ void lock_start(struct engine *e, struct op *op)
 	}
 }
 
+/* @ret is cleared, or has only what names the round. */
 static void trylock(const struct engine *e, const struct op *op, struct msg *ret)
 {
-	msg_clear(ret);
 	ret->type = MSG_TRYLOCK;
 	ret->flags = MSG_HAS_VALUE;
 	ret->node = e->cfg.self;
@@ -110,11 +110,10 @@ void lock_attempt(struct engine *e, struct op *op)
 	op->t0_ns = e->now.fast_ns;
 	op->t0_slow_ns = e->now.slow_ns;
 	op->uid = (struct ballot){ballot_next(e), e->cfg.cid};
-	struct msg m;
-	trylock(e, op, &m);
 	attempt_begins(e, op);
-	round_begin(e, op, &m, mask);
-	round_self(e, op, &m, attempt_due_ns(e, op));
+	struct msg unsent, *m = round_begin(e, op, mask, &unsent);
+	trylock(e, op, m);
+	round_self(e, op, m, attempt_due_ns(e, op));
 }
 
 /* A master may hear of the end of the lock before only after it has refused this one. Without its
@@ -135,7 +134,7 @@ static void ask_again(struct engine *e, const struct op *op)
 			mask |= (uint16_t)(1u << i);
 	if (mask == 0)
 		return;
-	struct msg m;
+	struct msg m = {0};
 	trylock(e, op, &m);
 	m.flags |= MSG_GRANTED;
 	op_tell(e, op, &m, mask);
@@ -148,14 +147,14 @@ static void send_confirm(struct engine *e, const struct op *op)
 	bool granted_here = ref != 0 && lease_is_live(lease_at(e, ref)) &&
 			    ballot_eq(lease_uid(lease_at(e, ref)), op->uid);
 	if (e->masters.links_up != 0 || !granted_here) {
-		struct msg m = {.type = MSG_CONFIRM,
-			.flags = MSG_FRESH,
-			.slot = op->slot,
-			.key = op_key(e, op),
-			.uid = op->uid};
-		send_masters(e, e->masters.links_up, &m);
+		struct msg unsent, *m = send_masters_blank(e, e->masters.links_up, &unsent);
+		m->type = MSG_CONFIRM;
+		m->flags = MSG_FRESH;
+		m->slot = op->slot;
+		m->key = op_key(e, op);
+		m->uid = op->uid;
 		if (!granted_here && e->masters.self_index != NO_MASTER)
-			master_confirm(e, op->hash, &m); /* granted without us: to be healed */
+			master_confirm(e, op->hash, m); /* granted without us: to be healed */
 	}
 	if (!granted_here)
 		return;
@@ -593,7 +592,7 @@ static void attempt_timer(struct engine *e, struct op *op)
 		failed(e, op);
 		return;
 	}
-	struct msg m;
+	struct msg m = {0};
 	trylock(e, op, &m);
 	op->repeated = true;
 	round_repeat(e, op, &m);

@@ -37,9 +37,10 @@ void read_start(struct engine *e, struct op *op)
 	}
 	op->state = OPS_READ;
 	op->t0_ns = e->now.fast_ns;
-	struct msg m = {.type = MSG_READ, .n = op->seal_n};
-	round_begin(e, op, &m, mask);
-	round_self(e, op, &m, op->t0_ns + e->attempt_ns);
+	struct msg unsent, *m = round_begin(e, op, mask, &unsent);
+	m->type = MSG_READ;
+	m->n = op->seal_n;
+	round_self(e, op, m, op->t0_ns + e->attempt_ns);
 }
 
 /* Of the majority that has the version of @like. The shortest time all of them keep. The longest

@@ -123,10 +123,13 @@ void release_send(
 		op->base_guard = guard;
 	op->t0_ns = e->now.fast_ns;
 	op->t0_slow_ns = e->now.slow_ns;
-	struct msg m = {.type = MSG_RELEASE, .uid = uid, .b = guard, .op_id = op->op_id};
-	round_begin(e, op, &m, masters_reachable(e, op->slot));
-	ticket_hand_over(e, op->hash, m.key);
-	round_self(e, op, &m, next_repeat_ns(e));
+	struct msg unsent, *m = round_begin(e, op, masters_reachable(e, op->slot), &unsent);
+	m->type = MSG_RELEASE;
+	m->uid = uid;
+	m->b = guard;
+	m->op_id = op->op_id;
+	ticket_hand_over(e, op->hash, m->key);
+	round_self(e, op, m, next_repeat_ns(e));
 }
 
 /* The guard of a master that is promised to a rival stands against the RELEASE, but with a majority

@@ -103,24 +103,21 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 	}
 	if (kind != ACCEPT_IDENTITY)
 		op->maybe = true;
-	struct msg m = {
-		.type = MSG_ACCEPT,
-		.uid = op->uid,
-		.b = op->b,
-		.op_id = op_id,
-		.flags = MSG_HAS_VALUE,
-		.value = value,
-		.remaining_ns = remaining_ns,
-		.lease_ms = kind != ACCEPT_IDENTITY && op->has_ttl ? op->ttl_ms : 0,
-	};
 	uint16_t able = !sticky && may_shorten_with(e, op, kind) ? shorten_able(e, op) : 0;
-	if (count_bits(witnesses & able) >= e->masters.majority) {
+	bool shortens = count_bits(witnesses & able) >= e->masters.majority;
+	if (shortens)
 		witnesses &= able;
-		m.flags |= MSG_SHORTEN;
-	}
-	round_begin(e, op, &m, witnesses);
-	send_learned(e, op, reachable & (uint16_t)~witnesses, m);
-	round_self(e, op, &m, next_look_ns(e, op));
+	struct msg unsent, *m = round_begin(e, op, witnesses, &unsent);
+	m->type = MSG_ACCEPT;
+	m->uid = op->uid;
+	m->b = op->b;
+	m->op_id = op_id;
+	m->flags = MSG_HAS_VALUE | (shortens ? MSG_SHORTEN : 0);
+	m->value = value;
+	m->remaining_ns = remaining_ns;
+	m->lease_ms = kind != ACCEPT_IDENTITY && op->has_ttl ? op->ttl_ms : 0;
+	send_learned(e, op, reachable & (uint16_t)~witnesses, *m);
+	round_self(e, op, m, next_look_ns(e, op));
 }
 
 void update_start(struct engine *e, struct op *op)
@@ -199,11 +196,12 @@ void prepare_start(struct engine *e, struct op *op)
 	op->t0_ns = e->now.fast_ns;
 	op->b = (struct version){ballot_next(e), e->cfg.cid, 0};
 	op->trial = begins_with_trial(e, op);
-	struct msg m = {.type = MSG_PREPARE, .flags = op->trial ? MSG_TRIAL : 0, .b = op->b};
-	if (op->goal == GOAL_RELEASE)
-		m.op_id = op->op_id;
-	round_begin(e, op, &m, mask);
-	round_self(e, op, &m, next_look_ns(e, op));
+	struct msg unsent, *m = round_begin(e, op, mask, &unsent);
+	m->type = MSG_PREPARE;
+	m->flags = op->trial ? MSG_TRIAL : 0;
+	m->b = op->b;
+	m->op_id = op->goal == GOAL_RELEASE ? op->op_id : 0;
+	round_self(e, op, m, next_look_ns(e, op));
 }
 
 static const struct answer *highest_promise(

@@ -83,9 +83,10 @@ void silence_tick(struct engine *e);
 uint64_t silence_next_ns(const struct engine *e);
 
 /* ---- round.c ---- */
-/* Fill in key, slot and number of the round, and send to @mask. The caller ends with round_self(),
- * which asks the local master and sets the timer. That answer may free the operation. */
-void round_begin(struct engine *e, struct op *op, struct msg *m, uint16_t mask);
+/* Send a request to @mask, as send_masters_blank() does. It has key, slot and number of the round.
+ * The caller fills in the rest, and ends with round_self(), which asks the local master and sets
+ * the timer. That answer may free the operation. */
+struct msg *round_begin(struct engine *e, struct op *op, uint16_t mask, struct msg *unsent);
 void round_self(struct engine *e, struct op *op, const struct msg *m, uint64_t due_fast_ns);
 /* Send the request of this round to the other masters that have not answered it. */
 void round_repeat(struct engine *e, const struct op *op, struct msg *m);

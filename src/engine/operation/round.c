@@ -108,27 +108,29 @@ bool round_is_early(const struct engine *e, const struct op *op)
 	return learns && round_outstanding(op) == 0 && e->now.fast_ns < op->deadline_ns;
 }
 
-static void send_request(struct engine *e, const struct op *op, struct msg *m, uint16_t mask)
+static void name_round(const struct engine *e, const struct op *op, struct msg *m)
 {
 	m->slot = op->slot;
 	m->key = op_key(e, op);
 	m->req = (uint64_t)op->round << 32 | (op->index + 1); /* 0 would mean: no reply wanted */
-	send_masters(e, mask, m);
 }
 
-void round_begin(struct engine *e, struct op *op, struct msg *m, uint16_t mask)
+struct msg *round_begin(struct engine *e, struct op *op, uint16_t mask, struct msg *unsent)
 {
 	round_reset(e, op);
 	op->round = (op->round + 1) & ROUND_MASK;
 	op->config = e->masters.configs;
 	op->asked = mask;
 	op->sent = true;
-	send_request(e, op, m, mask);
+	struct msg *m = send_masters_blank(e, mask, unsent);
+	name_round(e, op, m);
+	return m;
 }
 
 void round_repeat(struct engine *e, const struct op *op, struct msg *m)
 {
-	send_request(e, op, m, op->asked & (uint16_t)~op->answered);
+	name_round(e, op, m);
+	send_masters(e, op->asked & (uint16_t)~op->answered, m);
 }
 
 void op_tell(struct engine *e, const struct op *op, struct msg *m, uint16_t mask)
@@ -169,12 +171,10 @@ static bool keep_answer(struct engine *e, struct answer *a, const struct msg *m)
 	return true;
 }
 
-/* To TRYLOCK and RELEASE an ACK is all there is to say, unless it tells of a later lock or of a
- * waiter. */
+/* Its verdict is all there is to know. */
 static bool is_bare(const struct msg *m)
 {
-	return m->verdict == VERDICT_ACK && !(m->flags & (MSG_HAS_VALUE | MSG_WAITED)) &&
-	       (m->req_type == MSG_TRYLOCK || m->req_type == MSG_RELEASE);
+	return msg_is_plain_vote(m) && !(m->flags & MSG_WAITED);
 }
 
 static void take_answer(struct engine *e, struct op *op, unsigned from_index, const struct msg *m)

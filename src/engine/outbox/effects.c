@@ -31,26 +31,57 @@ void blocks_free(struct engine *e)
 	e->out.n_limbo = 0;
 }
 
-void send_masters(struct engine *e, uint16_t mask, const struct msg *m)
+/* @mask names linked masters, one at least. */
+static struct msg *address_masters(struct engine *e, uint16_t mask)
 {
-	mask &= e->masters.links_up;
-	if (mask == 0)
-		return;
 	struct effect *f = effect_new(e, FX_SEND);
-	f->send.to_count = 0;
-	for (uint8_t i = 0; i < e->cfg.n_masters; i++)
-		if (mask & (1u << i))
-			f->send.to[f->send.to_count++] = e->cfg.masters[i];
-	f->send.msg = *m;
-	e->stats.msgs_out += f->send.to_count;
+	uint8_t n = 0;
+	for (unsigned left = mask; left != 0; left &= left - 1)
+		f->send.to[n++] = e->cfg.masters[__builtin_ctz(left)];
+	f->send.to_count = n;
+	e->stats.msgs_out += n;
+	return &f->send.msg;
 }
 
-void send_node(struct engine *e, uint8_t node, const struct msg *m)
+static struct msg *address_node(struct engine *e, uint8_t node)
 {
 	CHECK_SLOW(node != 0 && node != e->cfg.self);
 	struct effect *f = effect_new(e, FX_SEND);
 	f->send.to_count = 1;
 	f->send.to[0] = node;
-	f->send.msg = *m;
 	e->stats.msgs_out++;
+	return &f->send.msg;
+}
+
+void send_masters(struct engine *e, uint16_t mask, const struct msg *m)
+{
+	mask &= e->masters.links_up;
+	if (mask != 0)
+		*address_masters(e, mask) = *m;
+}
+
+struct msg *send_masters_blank(struct engine *e, uint16_t mask, struct msg *unsent)
+{
+	mask &= e->masters.links_up;
+	struct msg *m = mask != 0 ? address_masters(e, mask) : unsent;
+	msg_clear(m);
+	return m;
+}
+
+void send_node(struct engine *e, uint8_t node, const struct msg *m)
+{
+	*address_node(e, node) = *m;
+}
+
+void send_plain_vote(struct engine *e, uint8_t node, const struct msg *vote)
+{
+	CHECK_SLOW(msg_is_plain_vote(vote) && msg_is_head_only(vote));
+	struct msg *m = address_node(e, node);
+	msg_clear(m);
+	m->type = MSG_REPLY;
+	m->verdict = VERDICT_ACK;
+	m->flags = vote->flags;
+	m->req_type = vote->req_type;
+	m->slot = vote->slot;
+	m->req = vote->req;
 }

@@ -55,7 +55,12 @@ void block_dispose(struct engine *e, uint32_t ref, size_t bytes);
 void blocks_free(struct engine *e);
 /* Send to the linked masters of @mask, but not to this node. */
 void send_masters(struct engine *e, uint16_t mask, const struct msg *m);
+/* The same with a cleared message, which the caller fills in: a copy of one that was just written
+ * would wait for those stores. Returns @unsent if none of the masters is linked. */
+struct msg *send_masters_blank(struct engine *e, uint16_t mask, struct msg *unsent);
 void send_node(struct engine *e, uint8_t node, const struct msg *m);
+/* The same, but only the few fields of a plain vote are copied. */
+void send_plain_vote(struct engine *e, uint8_t node, const struct msg *vote);
 
 /* ---- detour.c ---- */
 /* Ask a linked master that is not in @avoid to pass @m on to the node @m->node. */

@@ -81,6 +81,11 @@ struct shard {
  * step the engine. */
 void shard_step(struct shard *s, const struct event *ev);
 
+static inline bool effect_is_plain_vote(const struct effect *fx)
+{
+	return fx->type == FX_SEND && fx->send.to_count == 1 && msg_is_plain_vote(&fx->send.msg);
+}
+
 /* Fill shard_of_slot[], once `cfg` is set. */
 static inline void shard_map_slots(struct shard *s)
 {
