@@ -15,6 +15,7 @@ executable('engine_bench', 'engine_bench.c',
 
 executable('embedded_bench', 'embedded_bench.c', dependencies: [liblockernode_inside_dep, threads])
 election_crowd = executable('election-crowd', 'election_crowd.c', dependencies: [liblocker_dep])
+executable('client-stalls', 'client_stalls.c', dependencies: [liblocker_dep, threads])
 executable('lock-waiters', 'lock_waiters.c', dependencies: [liblocker_dep])
 
 executable('shard_bench', 'shard_bench.c', 'shards.c',

@@ -120,23 +120,25 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
 /* ---- A client: the nodes of one cluster ----
  * Commands are sent one behind the other without waiting, and connections are shared: one for what
  * keeps locks, one for each 8,192 that wait in line for a lock, one for each 1,000 elections that
- * are followed, one for all else; one more for each WAITFOR and WAITRELEASE, and one while a
- * locker_update() is repeated. When the node does not answer, has no quorum or no copy, all that
- * goes on at the next node, and stays there. Where somebody waits for long, the node is asked now
- * and then whether it is alive, so that one that stands still is left within one and a half answer
- * timeouts. One that has lost its links to the masters is left as soon after it has noticed that,
- * if another node has a quorum. A node of which only one thread hangs is left within three answer
- * timeouts, if the client has several addresses. A wait for a shared value ends in these cases, as
- * at a node that dies. With a single address, as of a balancer, the client dials anew when its node
- * has no quorum, at most four times a second; but waiters and locker_ask() stay where they are.
- * Behind a balancer a node that stands still may keep WAITFOR, WAITRELEASE and locker_ask(); behind
- * several, all waiters and observers. So name each node if you can. Who has lost the node where he
- * waited waits on until his time is over, also while no other node can be reached or has a quorum.
- * Nodes of a version that knows no LOCK ... ASYNC get a connection for each wait in line. Where a
- * node has a port for each of its threads (--shard-ports), the first and the last of these
- * connections get others beside them, one for each thread, so that commands reach the thread that
- * serves their key; where such a port cannot be reached, or stops answering, they go the ordinary
- * way.
+ * are followed, one for all else; one more for each WAITFOR, WAITRELEASE and locker_ask() that runs
+ * beside another, until it has been idle for 5 to 10 s; and one while a locker_update() is
+ * repeated. When the node does not answer, has no quorum or no copy, all that goes on at the next
+ * node, and stays there.
+ *
+ * Where somebody waits for long, the node is asked now and then whether it is alive, so that one
+ * that stands still is left within one and a half answer timeouts. One that has lost its links to
+ * the masters is left as soon after it has noticed that, if another node has a quorum. A node of
+ * which only one thread hangs is left within three answer timeouts, if the client has several
+ * addresses. A wait for a shared value ends in these cases, as at a node that dies. With a single
+ * address, as of a balancer, the client dials anew when its node has no quorum, at most four times
+ * a second; but waiters and locker_ask() stay where they are. Behind a balancer a node that stands
+ * still may keep WAITFOR, WAITRELEASE and locker_ask(); behind several, all waiters and observers.
+ * So name each node if you can. Who has lost the node where he waited waits on until his time is
+ * over, also while no other node can be reached or has a quorum. Nodes of a version that knows no
+ * LOCK ... ASYNC get a connection for each wait in line. Where a node has a port for each of its
+ * threads (--shard-ports), the first and the last of these connections get others beside them, one
+ * for each thread, so that commands reach the thread that serves their key; where such a port
+ * cannot be reached, or stops answering, they go the ordinary way.
  *
  * A name with several addresses of one family stands for as many nodes: commands go on at the next
  * address as they do at the next node. A list is still better. With one name, waiters stay at a
@@ -351,8 +353,9 @@ LOCKER_API enum locker_outcome locker_ask_async(struct locker_client *client,
 /* One descriptor for the client's whole life; it belongs to the client. */
 LOCKER_API int locker_fd(struct locker_client *client);
 
-/* Do what is due and call back. Never waits. LOCKER_USAGE: the client has a thread, another thread
- * is in here, or this is a callback. */
+/* Do what is due and call back. Never waits. Callbacks and the news of observers get some 20 ms
+ * each, and the rest stays due: locks are extended in between. LOCKER_USAGE: the client has a
+ * thread, another thread is in here, or this is a callback. */
 LOCKER_API enum locker_outcome locker_process(struct locker_client *client);
 
 /* Milliseconds until locker_process() is due, rounded up; 0: now; -1: no time is set. */

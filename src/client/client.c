@@ -16,6 +16,7 @@ enum {
 	ANSWER_DEFAULT_MS = 3000,
 	CALL_DEFAULT_MS = 10000,
 	TIMEOUT_MAX_MS = 24 * 3600 * 1000,
+	SLICE_MS = 20, /* for the pushes to observers in one turn, and for its callbacks */
 	HANDSHAKES_PER_TURN = 4, /* steps of them: some take as long as a hundred answers */
 };
 
@@ -57,11 +58,13 @@ static void wake(struct locker_client *c)
 
 static void flush_all(struct locker_client *c)
 {
-	for (struct list *l = c->conns.next; l != &c->conns;) {
-		struct conn *conn = container_of(l, struct conn, link);
+	for (struct list *l = c->due.next; l != &c->due;) {
+		struct conn *conn = container_of(l, struct conn, due);
 		conn_flush(conn);
 		/* One that has failed has left the list, and its requests are with others. */
-		l = conn->state == CONN_DEAD ? c->conns.next : conn->link.next;
+		l = conn->state == CONN_DEAD ? c->due.next : conn->due.next;
+		if (conn_is_quiet(conn))
+			list_remove(&conn->due);
 	}
 }
 
@@ -95,19 +98,28 @@ bool client_in_callback(const struct locker_client *c)
 	return c->calling && pthread_equal(c->caller, pthread_self());
 }
 
-/* Those that are waiting now: one that always brings another must not keep the locks from being
- * extended. */
+/* What @from has goes before what @to has. */
+static void put_first(struct list *to, struct list *from)
+{
+	if (list_empty(from))
+		return;
+	from->prev->next = to->next;
+	to->next->prev = from->prev;
+	from->next->prev = to;
+	to->next = from->next;
+	list_init(from);
+}
+
+/* Those that are waiting now, for a slice of time: neither a crowd of them nor one that always
+ * brings another may keep the locks from being extended. */
 static void run_callbacks(struct locker_client *c)
 {
+	int64_t end_ns = c->now_ns + SLICE_MS * NS_PER_MS;
 	struct list batch;
 
 	list_init(&batch);
-	while (!list_empty(&c->callbacks)) {
-		struct list *l = c->callbacks.next;
-		list_remove(l);
-		list_add_tail(&batch, l);
-	}
-	while (!list_empty(&batch)) {
+	put_first(&batch, &c->callbacks);
+	while (!list_empty(&batch) && c->now_ns < end_ns) {
 		struct callback *cb = container_of(batch.next, struct callback, link);
 
 		list_remove(&cb->link);
@@ -121,15 +133,42 @@ static void run_callbacks(struct locker_client *c)
 		c->called = NULL;
 		pthread_cond_broadcast(&c->changed);
 	}
+	put_first(&c->callbacks, &batch);
 }
 
 /* ---- driving ---- */
 
+static bool has_pushes(const struct conn *conn)
+{
+	return conn->lane == LANE_OBSERVE && conn->state == CONN_READY;
+}
+
+/* The connection that has waited longest comes first: epoll keeps its order while all stay ready.
+ */
+static void tell_observers(struct locker_client *c, struct epoll_event *events, int n)
+{
+	int64_t end_ns = c->now_ns + SLICE_MS * NS_PER_MS;
+
+	while (n > 0 && c->now_ns < end_ns) {
+		struct epoll_event *first = events;
+		for (struct epoll_event *e = events; e < events + n; e++)
+			if (((struct conn *)e->data.ptr)->read_ns <
+				((struct conn *)first->data.ptr)->read_ns)
+				first = e;
+		struct conn *conn = first->data.ptr;
+		conn_events(conn, first->events);
+		client_tick(c);
+		conn->read_ns = c->now_ns;
+		*first = events[--n];
+	}
+}
+
 /* What is passed over is told again in the next turn, after what has waited longer. Between turns
  * the extensions that are due are sent. */
-static void handle_events(struct locker_client *c, const struct epoll_event *events, int n)
+static void handle_events(struct locker_client *c, struct epoll_event *events, int n)
 {
 	unsigned handshakes = 0;
+	int pushes = 0;
 
 	for (int i = 0; i < n; i++) {
 		struct conn *conn = events[i].data.ptr;
@@ -137,17 +176,18 @@ static void handle_events(struct locker_client *c, const struct epoll_event *eve
 
 		if (!conn)
 			(void)!read(c->wake_fd, &count, sizeof count);
+		else if (has_pushes(conn))
+			events[pushes++] = events[i];
 		else if (conn->state != CONN_SHAKING || lane_is_urgent(conn->lane) ||
 			 handshakes++ < HANDSHAKES_PER_TURN)
 			conn_events(conn, events[i].events);
 	}
+	tell_observers(c, events, pushes);
 }
 
-static void fire_timers(struct locker_client *c)
+static void fire_timers(struct locker_client *c, int64_t now_ns)
 {
 	/* Timers set meanwhile for now or earlier wait for the next round. */
-	int64_t now_ns = c->now_ns;
-
 	for (size_t budget = c->timers.n; budget > 0 && c->timers.n > 0; budget--) {
 		struct timer *t = c->timers.at[1];
 		if (t->at_ns > now_ns)
@@ -181,8 +221,10 @@ static void drive(struct locker_client *c, int max_ms)
 	/* A process that was stopped finds answers and times that are over: answers count first.
 	 */
 	if (c->timers.n > 0 && c->timers.at[1]->at_ns <= c->now_ns) {
-		handle_events(c, events, wait_events(c, 0, events));
-		fire_timers(c);
+		int n = wait_events(c, 0, events);
+		int64_t looked_ns = c->now_ns;
+		handle_events(c, events, n);
+		fire_timers(c, looked_ns);
 	}
 	flush_all(c);
 	run_callbacks(c);
@@ -395,17 +437,19 @@ enum locker_outcome client_new(const struct locker_client_options *options,
 	pthread_mutex_init(&c->mutex, NULL);
 	pthread_cond_init(&c->changed, NULL);
 	list_init(&c->conns);
+	list_init(&c->due);
 	list_init(&c->callbacks);
 	c->epoll_fd = c->wake_fd = -1;
 	c->clock = clock;
 	c->clock.read(c->clock.context, &c->now);
 	c->sleep_until_ns = NEVER_NS;
 	c->borrow.fire = borrow_fire;
+	c->surplus.fire = surplus_fire;
 	enum locker_outcome outcome =
 		take_options(c, options) ? take_nodes(c, options->nodes) : LOCKER_USAGE;
 	if (outcome == LOCKER_OK && !open_descriptors(c))
 		outcome = LOCKER_MEMORY;
-	for (int i = 0; i < 2 && outcome == LOCKER_OK; i++) /* linger and borrow */
+	for (int i = 0; i < 3 && outcome == LOCKER_OK; i++) /* linger, borrow, surplus */
 		if (timer_reserve(&c->timers) < 0)
 			outcome = LOCKER_MEMORY;
 	if (outcome == LOCKER_OK && !options->own_loop && start_driver(c) < 0)

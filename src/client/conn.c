@@ -119,6 +119,17 @@ static void conn_timeout(struct locker_client *c, struct timer *t)
 	conn_fail(conn, LOCKER_CONNECT, "no %s within %lld ms", what, ms);
 }
 
+static void enlist(struct locker_client *c, struct conn *conn)
+{
+	struct list *before = lane_is_single(conn->lane) ? &c->conns : c->conns.next;
+
+	while (before != &c->conns &&
+		!lane_is_single(container_of(before, struct conn, link)->lane))
+		before = before->next;
+	list_add_tail(before, &conn->link);
+	list_add_tail(&c->due, &conn->due);
+}
+
 struct conn *conn_begin(struct locker_client *c, enum lane lane)
 {
 	bool stand = lane == LANE_LINE || lane == LANE_OBSERVE;
@@ -145,7 +156,7 @@ struct conn *conn_begin(struct locker_client *c, enum lane lane)
 	buf_init(&conn->in, IN_MAX_BYTES);
 	list_init(&conn->queued);
 	list_init(&conn->sent);
-	list_add_tail(&c->conns, &conn->link);
+	enlist(c, conn);
 	return conn;
 }
 
@@ -159,6 +170,7 @@ static void bury(struct conn *conn)
 	timer_unreserve(&c->timers);
 	conn->state = CONN_DEAD;
 	list_remove(&conn->link);
+	list_remove(&conn->due);
 	conn->next_dead = c->dead;
 	c->dead = conn;
 }
@@ -496,6 +508,16 @@ static void move_requests(struct conn *conn, struct list *requests, const char *
 	}
 }
 
+/* Would a request that leaves @conn meet the same trouble on @other? */
+static bool is_beside(const struct conn *other, const struct conn *conn)
+{
+	if (other->lane != conn->lane || other->node != conn->node)
+		return false;
+	if (conn->lane >= LANE_WAIT)
+		return conn_is_at(other, &conn->client->nodes[conn->node], &conn->peer);
+	return other->direct || conn->direct;
+}
+
 /* It takes no new requests, and neither do those beside it. */
 static void retire(struct conn *conn)
 {
@@ -503,11 +525,12 @@ static void retire(struct conn *conn)
 
 	if (conn->retired)
 		return;
-	conn->retired = true;
 	for (struct list *l = all->next; l != all; l = l->next) {
 		struct conn *other = container_of(l, struct conn, link);
-		if (other->lane == conn->lane && other->node == conn->node)
-			other->retired |= other->direct || conn->direct;
+		if (other == conn || is_beside(other, conn)) {
+			other->retired = true;
+			conn_make_due(other);
+		}
 	}
 }
 
@@ -663,6 +686,8 @@ static struct conn *conn_for(struct locker_client *c, const struct request *r)
 		struct conn *conn = container_of(l, struct conn, link);
 		if (takes(conn, lane, r))
 			return direct_for(conn, r);
+		if (conn->lane == lane && lane_is_single(lane))
+			surplus_watch(c);
 	}
 	struct conn *conn = conn_begin(c, lane);
 	if (conn && r->node)
@@ -687,6 +712,7 @@ void conn_enqueue(struct conn *conn, struct request *r)
 	list_add_tail(&conn->queued, &r->link);
 	r->conn = conn;
 	conn->load++;
+	conn_make_due(conn);
 	timer_set(&c->timers, &r->timer, r->end_ns);
 	if (conn->state != CONN_READY && conn->timer.slot != 0)
 		hurry(conn, r);

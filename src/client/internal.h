@@ -111,17 +111,19 @@ struct locker_client {
 	int epoll_fd, wake_fd;
 	struct node *nodes;
 	size_t n_nodes;
-	size_t preferred; /* the last that served, or the one behind a failed one */
-	struct list conns;
+	size_t preferred;  /* the last that served, or the one behind a failed one */
+	struct list conns; /* those of one command each come last: there may be thousands */
+	struct list due;   /* of them, those for which conn_flush() may have something to do */
 	struct conn *dead;
 	struct list callbacks;
 	size_t owned;      /* locks, elections and observers */
 	size_t background; /* requests that give back what nobody wants any more */
 	bool given_back;   /* all of that, or nobody waits for it longer */
 	struct timer linger;
-	struct timer borrow; /* runs while requests that keep locks wait for a connection */
-	bool may_overtake;   /* a node knows OVERTAKE; an older one beside it just refuses that */
-	bool no_async;       /* a node knows no LOCK ... ASYNC: it is of an older version */
+	struct timer borrow;  /* runs while requests that keep locks wait for a connection */
+	struct timer surplus; /* runs while there are several connections of one command each */
+	bool may_overtake;    /* a node knows OVERTAKE; an older one beside it just refuses that */
+	bool no_async;        /* a node knows no LOCK ... ASYNC: it is of an older version */
 
 	char name[CLIENT_NAME_MAX_BYTES + 1];
 	char prefix[LOCKER_VALUE_PREFIX_MAX_BYTES + 1];
@@ -161,6 +163,11 @@ enum lane {
 	LANE_LINE,    /* LOCK ... ASYNC: thousands wait on one connection */
 	LANE_OBSERVE, /* likewise */
 };
+
+static inline bool lane_is_single(enum lane lane)
+{
+	return lane == LANE_WAIT || lane == LANE_RAW;
+}
 
 /* Commands that only the library gives. */
 #define VERB_PING     ((enum locker_verb)(LOCKER_LAG + 1))
@@ -319,6 +326,7 @@ enum { IN_MAX_BYTES = 4 << 20, RAW_VALUES_MAX = 16384 };
 
 struct conn {
 	struct list link;
+	struct list due;
 	struct conn *next_dead;
 	struct locker_client *client;
 	enum conn_state state;
@@ -354,6 +362,8 @@ struct conn {
 	struct list *standing; /* a table of STANDING_LISTS; NULL: nothing ever stands here */
 	size_t load;           /* requests on it */
 	uint64_t requests_sent;
+	uint64_t sent_at_look;     /* that number when surplus_fire() looked last */
+	int64_t read_ns;           /* LANE_OBSERVE: when it had its last turn */
 	struct instant served;     /* the latest write that has succeeded here was sent then */
 	uint64_t overtaken_before; /* serial of the last OVERTAKE; 0: there was none */
 	struct request *overtaken; /* in sent, before the last one that has overtaken; or NULL */
@@ -375,6 +385,22 @@ void conn_dispatch_again(struct locker_client *c, struct request *r);
 void conn_events(struct conn *conn, uint32_t events);
 /* Connect, or send what is to be sent. */
 void conn_flush(struct conn *conn);
+/* True if that does nothing until the next conn_make_due(). */
+bool conn_is_quiet(const struct conn *conn);
+
+static inline void conn_make_due(struct conn *conn)
+{
+	if (list_empty(&conn->due))
+		list_add_tail(&conn->client->due, &conn->due);
+}
+
+/* @r stands on @conn, and has something more to say. */
+static inline void conn_send_again(struct conn *conn, struct request *r)
+{
+	list_add_tail(&conn->queued, &r->link);
+	conn_make_due(conn);
+}
+
 void conn_end(struct conn *conn);
 void conn_free_dead(struct locker_client *c);
 /* Nothing came in time, what came makes no sense, or it was closed: go on at another node, or where
@@ -414,6 +440,12 @@ struct conn *conn_find_lender(const struct locker_client *c);
 /* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP or LANE_ASK. */
 bool conn_lend_to_update(struct locker_client *c, struct request *r);
 void borrow_fire(struct locker_client *c, struct timer *t);
+
+/* ---- closing the connections that a burst of waits or asks has left ---- */
+
+/* A connection of one command has been opened. */
+void surplus_watch(struct locker_client *c);
+void surplus_fire(struct locker_client *c, struct timer *t);
 
 /* ---- answers that overtake a slow one ---- */
 

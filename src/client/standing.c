@@ -64,7 +64,7 @@ bool standing_begins(struct conn *conn, struct request *r, const struct resp_val
 	r->losses = 0;
 	list_remove(&r->link);
 	if (r->unwanted)
-		list_add_tail(&conn->queued, &r->link);
+		conn_send_again(conn, r);
 	return true;
 }
 

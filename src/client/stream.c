@@ -116,7 +116,11 @@ static bool parse_all(struct conn *conn)
 
 void conn_receive(struct conn *conn)
 {
-	for (;;) {
+	/* A push may be for a thousand observers, and the node may never pause. Each read takes a
+	 * whole record of TLS, so the socket tells of what is left. */
+	size_t most_bytes = conn->lane == LANE_OBSERVE ? READ_BYTES : SIZE_MAX;
+
+	for (size_t bytes = 0; bytes < most_bytes;) {
 		uint8_t *room = buf_reserve(&conn->in, READ_BYTES);
 		if (!room) {
 			conn_fail(conn, LOCKER_MEMORY, "out of memory");
@@ -137,6 +141,7 @@ void conn_receive(struct conn *conn)
 			return;
 		}
 		conn->in.len += (size_t)n;
+		bytes += (size_t)n;
 		if (!parse_all(conn))
 			return;
 		/* TLS may have more, of which the socket does not tell. */
@@ -192,6 +197,7 @@ void conn_events(struct conn *conn, uint32_t events)
 {
 	if (conn->fd < 0)
 		return;
+	conn_make_due(conn);
 	if (conn->state == CONN_CONNECTING)
 		connected(conn);
 	else if (conn->state == CONN_SHAKING)
@@ -238,6 +244,13 @@ static bool is_due_to_dial(struct conn *conn)
 	/* The address of a machine that is gone may stay silent for longer than a lease. */
 	node_take_addresses(conn->client, node);
 	return conn->peer_has_left;
+}
+
+/* Only in the lanes that may have many connections. */
+bool conn_is_quiet(const struct conn *conn)
+{
+	return conn->lane >= LANE_WAIT && conn->state == CONN_READY && list_empty(&conn->queued) &&
+	       !conn->wants_write && !(conn->retired && conn->load == 0);
 }
 
 void conn_flush(struct conn *conn)

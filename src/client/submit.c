@@ -395,5 +395,5 @@ void request_cancel(struct locker_client *c, struct request *r)
 		conn_end(
 			r->conn); /* it is there for this alone, and who hangs up leaves the line */
 	else if (r->stands)
-		list_add_tail(&r->conn->queued, &r->link);
+		conn_send_again(r->conn, r);
 }
