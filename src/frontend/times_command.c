@@ -27,7 +27,7 @@ static void add_up(struct times *to, const struct buf *text)
 }
 
 static void reply_histogram(
-	const uint64_t buckets[TIME_BUCKETS], uint64_t sum_ns, bool resp3, struct buf *b)
+	const uint64_t buckets[TIME_BUCKETS], times_sum sum_ns, bool resp3, struct buf *b)
 {
 	unsigned used = TIME_BUCKETS;
 	while (used > 0 && buckets[used - 1] == 0)
@@ -39,7 +39,7 @@ static void reply_histogram(
 	resp_bulk_str(b, "count");
 	resp_int(b, (int64_t)count);
 	resp_bulk_str(b, "sum-us");
-	resp_int(b, (int64_t)(sum_ns / 1000));
+	resp_int(b, (int64_t)(sum_ns / 1000 & INT64_MAX));
 	resp_bulk_str(b, "buckets");
 	resp_array(b, used);
 	for (unsigned i = 0; i < used; i++)

@@ -46,11 +46,24 @@ static void test_times_command(void **state)
 		  ":0\r\n:0\r\n:2\r\n");
 }
 
+/* Danger: the sum falls to zero after some days, while the count goes on. */
+static void test_times_sum_outlasts_64_bits_of_nanoseconds(void **state)
+{
+	struct wire *x = dial(0);
+	for (unsigned i = 0; i < 4; i++)
+		times_add(&w.sh[i % 2].times, TIME_HOLD, UINT64_C(10000000000000000000));
+	say(x, "TIMES");
+	turns(3);
+	expect_has(x, "count\r\n:4\r\n$6\r\nsum-us\r\n:40000000000000000\r\n");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_times_buckets),
 		cmocka_unit_test_setup_teardown(test_times_command, world_setup, world_teardown),
+		cmocka_unit_test_setup_teardown(test_times_sum_outlasts_64_bits_of_nanoseconds,
+			world_setup, world_teardown),
 	};
 	return cmocka_run_group_tests_name("times", tests, NULL, NULL);
 }

@@ -17,11 +17,14 @@ enum time_kind {
 	TIME_KINDS,
 };
 
+/* With 100,000 locks held, 64 bits of nanoseconds last two days. */
+__extension__ typedef unsigned __int128 times_sum;
+
 struct times {
 	/* Bucket i counts what took at least 2^i ns and less than twice that; bucket 0 also 0 ns.
 	 */
 	uint64_t buckets[TIME_KINDS][TIME_BUCKETS];
-	uint64_t sum_ns[TIME_KINDS];
+	times_sum sum_ns[TIME_KINDS];
 };
 
 static inline void times_add(struct times *t, enum time_kind kind, uint64_t ns)
