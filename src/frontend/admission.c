@@ -48,7 +48,8 @@ static void make_room(struct shard *s)
 	struct list *reserved = &s->clients->reserved;
 	for (struct list *at = reserved->next; at != reserved; at = at->next) {
 		struct client_conn *conn = container_of(at, struct client_conn, reserved);
-		if (pending_empty(conn) && (idle == NULL || conn->active_mclk < idle->active_mclk))
+		bool is_idle = pending_empty(conn) && conn->blocked != BLOCK_WALK;
+		if (is_idle && (idle == NULL || conn->active_mclk < idle->active_mclk))
 			idle = conn;
 	}
 	if (idle == NULL)

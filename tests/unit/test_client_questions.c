@@ -166,6 +166,23 @@ static void test_client_questions_walk_of_a_client_that_left_counts(void **state
 	expect_start(next, "*2\r\n");
 }
 
+/* Danger: at a full node, the operator's CLIENT KILL is closed as idle while it waits. */
+static void test_client_questions_walker_keeps_its_reserved_place(void **state)
+{
+	struct wire *busy = dial(0);
+	dial(0);
+	dial(0);
+	struct wire *admin = dial(0);
+	say(busy, "SCAN 1");
+	say(admin, "CLIENT KILL ID 999");
+	for (unsigned i = 0; i < 4; i++) {
+		w.sh[0].now.mclk++;
+		dial(0);
+	}
+	turns(6);
+	expect(admin, ":0\r\n");
+}
+
 /* Danger: its quotes are gone when it is parsed again, and the client is closed. */
 static void test_client_questions_walk_in_a_plain_line_can_wait(void **state)
 {
@@ -230,6 +247,7 @@ int main(void)
 		TEST(test_client_questions_walks_in_pieces_share_a_turn),
 		TEST(test_client_questions_walkers_take_turns),
 		TEST(test_client_questions_walk_of_a_client_that_left_counts),
+		TEST(test_client_questions_walker_keeps_its_reserved_place),
 		TEST(test_client_questions_walk_in_a_plain_line_can_wait),
 		TEST(test_client_questions_list_and_kill),
 		TEST(test_client_questions_gone_during_question),
