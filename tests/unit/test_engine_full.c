@@ -136,6 +136,38 @@ static void repaired_locks_take_no_more_room(void **state)
 	fixture_free(f);
 }
 
+static unsigned wait_until_refused(struct fixture *f, const char *value, uint64_t *tags)
+{
+	for (unsigned n = 0; n < 400; n++) {
+		tags[n] = fixture_lock_wait(f, 1, "busy", value, TTL_MS, TTL_MS);
+		if (fixture_result(f, tags[n]) == NULL)
+			continue;
+		assert_int_equal(fixture_outcome(f, tags[n]), OUT_LIMIT);
+		assert_non_null(strstr(fixture_result(f, tags[n])->r.limit, "--max-memory"));
+		return n;
+	}
+	return 400;
+}
+
+/* Danger: one crowd of waiters fills the memory, and the master votes for no lock of anybody. */
+static void long_waits_leave_room_for_locks(void **state)
+{
+	(void)state;
+	static char value[4001];
+	uint64_t tags[400];
+	struct fixture *f = fixture_new(1, one_mebibyte);
+	memset(value, 'v', sizeof value - 1);
+	fixture_lock_ok(f, 1, "busy", "holder", TTL_MS);
+	unsigned n = wait_until_refused(f, value, tags);
+	assert_in_range(n, 100, 131);
+	fixture_lock_ok(f, 1, "other", value, TTL_MS);
+	assert_null(fixture_result(f, fixture_lock_wait(f, 1, "other", "short", TTL_MS, TTL_MS)));
+	for (unsigned i = 0; i < n; i++)
+		fixture_cancel(f, 1, tags[i]);
+	assert_in_range(wait_until_refused(f, value, tags), n - 1, n);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -143,6 +175,7 @@ int main(void)
 		cmocka_unit_test(ended_leases_keep_no_master_from_voting),
 		cmocka_unit_test(extension_beside_full_masters_is_unknown),
 		cmocka_unit_test(repaired_locks_take_no_more_room),
+		cmocka_unit_test(long_waits_leave_room_for_locks),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -139,11 +139,23 @@ static void fill(const struct engine *e, struct op *op, uint32_t index, const st
 	op->deadline_ns = e->now.fast_ns + (e->cfg.op_timeout_ms + r->wait_ms) * NS_PER_MS;
 }
 
+/* Texts count for max_bytes. Those of a crowd that waits for hours must leave room for locks, so
+ * they take no more than stays free. */
+static bool wait_fits(const struct engine *e, size_t bytes)
+{
+	uint64_t left = budget_left(&e->table.budgets.bytes, table_bytes(e) + bytes);
+	return e->ops.waiting_bytes + bytes <= left;
+}
+
 /* Room for the texts, if they are long, and for a name under which it can be cancelled. */
 static bool has_room(struct engine *e, struct op *op, bool waits)
 {
 	size_t bytes = text_bytes(op);
 	if (bytes > OP_TEXT_BYTES) {
+		if (waits && !wait_fits(e, bytes)) {
+			e->stats.memory_full++;
+			return false;
+		}
 		op->block = arena_alloc(&e->table.arena, bytes);
 		if (op->block == 0)
 			return false;
@@ -154,6 +166,8 @@ static bool has_room(struct engine *e, struct op *op, bool waits)
 	op->in_waiting = map_insert(&e->ops.waiting, tag_hash(e, op->tag), op->index) == 0;
 	if (!op->in_waiting && op->block != 0)
 		arena_free(&e->table.arena, op->block, bytes);
+	else if (op->block != 0)
+		e->ops.waiting_bytes += bytes;
 	return op->in_waiting;
 }
 
@@ -191,8 +205,10 @@ void op_free(struct engine *e, struct op *op)
 	attempt_ends(e, op);
 	if (op->in_queue)
 		e->hooks->left(e, op);
-	if (op->block != 0)
+	if (op->block != 0) {
+		e->ops.waiting_bytes -= op->in_waiting ? text_bytes(op) : 0;
 		block_dispose(e, op->block, text_bytes(op));
+	}
 	op->state = OPS_FREE;
 	op->round = (op->round + 1) & ROUND_MASK;
 	e->ops.used--;

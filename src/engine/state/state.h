@@ -132,6 +132,7 @@ struct ops {
 	uint32_t run_head, run_tail; /* op index + 1: work to go on with */
 	uint32_t last_watcher;       /* of that list; 0: it has none */
 	struct map waiting;          /* by tag: operations that EV_CANCEL may name */
+	uint64_t waiting_bytes;      /* their texts in the arena */
 	uint64_t n_released;         /* in OPS_RELEASED */
 	uint32_t racers[RACERS_MAX]; /* by key and kind: op_race(), index + 1 */
 };
