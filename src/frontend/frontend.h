@@ -48,7 +48,8 @@ bool guests_init(struct shard *s);
 void guests_free(struct shard *s);
 void guests_collect(struct shard *s);
 bool guests_have_news(const struct shard *s);
-void guests_work(struct shard *s);
+/* Returns how many calls it has taken. */
+unsigned guests_work(struct shard *s);
 void guest_result(struct shard *s, const struct result *r);
 /* Draining: waits end, what runs is finished; true when nobody is left. */
 bool guests_drain(struct shard *s);

@@ -118,12 +118,13 @@ bool guests_have_news(const struct shard *s)
 	return s->guests != NULL && inlet_has_news(s->cfg.inlet);
 }
 
-static void take_calls(struct shard *s, unsigned most)
+static unsigned take_calls(struct shard *s, unsigned most)
 {
 	const struct guests *g = s->guests;
 	const struct guest *from;
 	size_t bytes;
-	for (unsigned i = 0; i < most && (from = inlet_next(s->cfg.inlet, &bytes)) != NULL; i++) {
+	unsigned i = 0;
+	for (; i < most && (from = inlet_next(s->cfg.inlet, &bytes)) != NULL; i++) {
 		const struct guest_call *call = (const void *)from;
 		bool asks = from->asks != GUEST_ASKS_NOTHING;
 		if (g->closed || from->asks == GUEST_ASKS_PULSE ||
@@ -134,13 +135,13 @@ static void take_calls(struct shard *s, unsigned most)
 		else
 			run(s, call, bytes);
 	}
+	return i;
 }
 
 /* What was there when the node was told to stop is run, all of it. */
-void guests_work(struct shard *s)
+unsigned guests_work(struct shard *s)
 {
-	if (s->guests != NULL)
-		take_calls(s, s->draining ? UINT32_MAX : CALLS_PER_LOOP);
+	return s->guests == NULL ? 0 : take_calls(s, s->draining ? UINT32_MAX : CALLS_PER_LOOP);
 }
 
 void guest_result(struct shard *s, const struct result *r)
@@ -191,7 +192,7 @@ void guests_free(struct shard *s)
 		if (g->stays[i].used)
 			check_out(g, &g->stays[i], NULL);
 	inlet_close(s->cfg.inlet);
-	take_calls(s, UINT32_MAX);
+	(void)take_calls(s, UINT32_MAX);
 	free(g->stays);
 	free(g);
 	s->guests = NULL;

@@ -10,6 +10,9 @@
 enum {
 	MAILS_PER_LOOP = 4096,
 	TICKS_PER_LOOP = 8,
+	/* A tick ends some 25 waits. Nothing slows the callers in this process, so a loop has to be
+	 * able to end more of their waits than it begins. */
+	CALLS_PER_TICK = 8,
 	/* How soon a full ring is tried again: its reader tells nobody that it made room. */
 	RING_FULL_RETRY_NS = 100 * 1000,
 	/* How long rounds may take to end once no client waits for them: what was refused to a
@@ -395,8 +398,8 @@ static void on_work(void *self)
 	struct shard *s = self;
 
 	read_mail(s);
-	guests_work(s);
-	for (unsigned i = 0; i < TICKS_PER_LOOP && engine_wait_ns(s->engine, &s->time) == 0; i++)
+	unsigned ticks = TICKS_PER_LOOP + guests_work(s) / CALLS_PER_TICK;
+	for (unsigned i = 0; i < ticks && engine_wait_ns(s->engine, &s->time) == 0; i++)
 		shard_step(s, &(struct event){.type = EV_TICK});
 	clients_work(s);
 	limits_work(s);

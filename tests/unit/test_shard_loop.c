@@ -108,6 +108,33 @@ static void test_shard_runs_a_call_that_came_just_before_the_stop(void **state)
 	inlet_free(inlet);
 }
 
+/* Danger: callers in the process begin short waits faster than they end, and all timers are late.
+ */
+static void test_shard_ticks_keep_up_with_its_guests(void **state)
+{
+	enum { CALLS = 48, WAITS_PER_TICK = 25 };
+	const struct guest_call call = {.guest.answer = guest_hears, .op.kind = OP_WAITFOR};
+	struct bytes record = bytes_of(&call, sizeof call);
+	unsigned ticks[2];
+	struct node n;
+	node_init(&n, 1, 1);
+	struct shard *s = n.thread[0].shard;
+	struct inlet *inlet = s->cfg.inlet = inlet_new(1 << 16);
+	s->cfg.engine.max_ops = CALLS;
+	assert_true(guests_init(s));
+	for (unsigned loop = 0; loop < 2; loop++) {
+		for (s->engine->queue_n = 0; s->engine->queue_n < QUEUE_MAX;)
+			s->engine->queue[s->engine->queue_n++] = (struct effect){.type = FX_REPLY};
+		for (unsigned i = 0; i < loop * CALLS; i++)
+			assert_int_equal(inlet_put(inlet, &record, 1), 0);
+		node_loops(&n, 1);
+		ticks[loop] = (QUEUE_MAX - s->engine->queue_n) / EFFECTS_MAX;
+	}
+	assert_true((ticks[1] - ticks[0]) * WAITS_PER_TICK > CALLS);
+	node_fini(&n);
+	inlet_free(inlet);
+}
+
 static void test_shard_waits_a_moment_for_the_last_rounds(void **state)
 {
 	(void)state;
@@ -238,6 +265,7 @@ int main(void)
 		T(test_shard_passes_control_mail_to_the_engine),
 		T(test_shard_says_once_that_it_is_drained),
 		T(test_shard_runs_a_call_that_came_just_before_the_stop),
+		T(test_shard_ticks_keep_up_with_its_guests),
 		T(test_shard_waits_a_moment_for_the_last_rounds),
 		T(test_shard_bounds_ticks_and_wakes_sleepers),
 		T(test_shard_closes_frames_begun_after_work),
