@@ -55,6 +55,21 @@ static struct request *find_stalled_update(const struct locker_client *c)
 	return NULL;
 }
 
+/* The connection on which an update has used up its time, and is still unanswered; or NULL. Its
+ * node may hang, so the repetition has to reach another one, if there is any. */
+static const struct conn *find_silent(const struct locker_client *c)
+{
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		const struct conn *conn = container_of(l, struct conn, link);
+		for (struct list *at = conn->sent.next; at != &conn->sent; at = at->next) {
+			const struct request *r = container_of(at, struct request, link);
+			if (r->updates_lock && r->unwanted)
+				return client_count_hosts(c) > 1 ? conn : NULL;
+		}
+	}
+	return NULL;
+}
+
 void borrow_fire(struct locker_client *c, struct timer *t)
 {
 	struct request *update = find_stalled_update(c);
@@ -62,7 +77,7 @@ void borrow_fire(struct locker_client *c, struct timer *t)
 	if (!update && !stalled)
 		return;
 	if (update)
-		(void)conn_lend_to_update(c, update);
+		(void)conn_lend_to_update(c, update, update->is_repeat ? find_silent(c) : NULL);
 	struct conn *lender = stalled ? conn_find_lender(c) : NULL;
 	if (lender)
 		(void)request_probe(lender, VERB_REACH, probe_answered);

@@ -86,6 +86,12 @@ void client_callback(struct locker_client *c, struct callback *cb)
 	list_add_tail(&c->callbacks, &cb->link);
 }
 
+void client_callback_once(struct locker_client *c, struct callback *cb)
+{
+	if (list_empty(&cb->link))
+		client_callback(c, cb);
+}
+
 void client_wait_callback(struct locker_client *c, struct callback *cb)
 {
 	while (c->called == cb && !client_in_callback(c))

@@ -148,6 +148,7 @@ struct conn *conn_begin(struct locker_client *c, enum lane lane)
 		return NULL;
 	}
 	conn->client = c;
+	conn->number = c->conns_begun++;
 	conn->fd = -1;
 	conn->lane = lane;
 	conn->node = c->preferred;
@@ -446,7 +447,7 @@ static void give_up(struct conn *conn)
 			conn_dispatch_again(c, r);
 		else if (request_waits_on(c, r))
 			dispatch_later(c, r);
-		else if (!conn_lend_to_update(c, r))
+		else if (!conn_lend_to_update(c, r, NULL))
 			request_fail(c, r, conn->failure, conn->why);
 	}
 }
@@ -523,7 +524,8 @@ static void retire(struct conn *conn)
 {
 	const struct list *all = &conn->client->conns;
 
-	if (conn->retired)
+	/* Each of a thousand requests that leave one connection would retire the next one. */
+	if (conn->retired && !lane_is_single(conn->lane))
 		return;
 	for (struct list *l = all->next; l != all; l = l->next) {
 		struct conn *other = container_of(l, struct conn, link);
@@ -543,6 +545,13 @@ void conn_dial_anew(struct conn *conn)
 		retire(conn);
 }
 
+/* Those who wait stay on their connections. Observers would keep theirs for good, and a program
+ * that talks for itself may count on its own. */
+static bool is_quick_to_move(enum lane lane)
+{
+	return lane_is_direct(lane) || lane == LANE_WAIT || lane == LANE_LINE;
+}
+
 void conn_leave_node(const struct conn *conn)
 {
 	const struct locker_client *c = conn->client;
@@ -552,7 +561,7 @@ void conn_leave_node(const struct conn *conn)
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *other = container_of(l, struct conn, link);
 		bool leaves = other->lane == LANE_APART || other->lane == LANE_REPEAT ||
-			      (other->state == CONN_READY && lane_is_direct(other->lane));
+			      (other->state == CONN_READY && is_quick_to_move(other->lane));
 		if (leaves && conn_is_at(other, &c->nodes[conn->node], &conn->peer))
 			retire(other);
 	}
@@ -742,10 +751,12 @@ struct conn *conn_find_lender(const struct locker_client *c)
 }
 
 /* Only an idle one, so that extensions never wait behind more than one slow update. */
-bool conn_lend_to_update(struct locker_client *c, struct request *r)
+bool conn_lend_to_update(struct locker_client *c, struct request *r, const struct conn *silent)
 {
 	for (struct list *l = c->conns.next; r->updates_lock && l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
+		if (silent && conn_is_at(conn, &c->nodes[silent->node], &silent->peer))
+			continue;
 		if ((conn->lane == LANE_KEEP || conn->lane == LANE_ASK) && is_idle(conn)) {
 			request_take_off(r);
 			conn_enqueue(conn, r);

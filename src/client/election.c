@@ -56,8 +56,10 @@ static void run_events(struct callback *self)
 static void tell(struct locker_election *e, enum locker_election_event event)
 {
 	e->pending |= 1U << event;
-	list_remove(&e->events.link);
-	client_callback(e->client, &e->events);
+	/* ELECTED must not overtake the DEPOSED of another candidate of this client. */
+	if (event != LOCKER_LEADER_CHANGED)
+		list_remove(&e->events.link);
+	client_callback_once(e->client, &e->events);
 }
 
 /* What the caller knows by himself, or does not want to know any more. */

@@ -114,6 +114,7 @@ struct locker_client {
 	size_t preferred;  /* the last that served, or the one behind a failed one */
 	struct list conns; /* those of one command each come last: there may be thousands */
 	struct list due;   /* of them, those for which conn_flush() may have something to do */
+	uint64_t conns_begun;
 	struct conn *dead;
 	struct list callbacks;
 	size_t owned;      /* locks, elections and observers */
@@ -137,6 +138,9 @@ void client_lock(struct locker_client *c);   /* and read the clocks */
 void client_unlock(struct locker_client *c); /* and send what is to be sent */
 void client_tick(struct locker_client *c);
 void client_callback(struct locker_client *c, struct callback *cb);
+/* The same for news that may come all the time. If @cb waits already it keeps its place: at the end
+ * it might never have its turn. */
+void client_callback_once(struct locker_client *c, struct callback *cb);
 /* @cb will not run, and does not run any more, but for a caller that is inside it. */
 void client_wait_callback(struct locker_client *c, struct callback *cb);
 bool client_in_callback(const struct locker_client *c);
@@ -327,6 +331,7 @@ enum { IN_MAX_BYTES = 4 << 20, RAW_VALUES_MAX = 16384 };
 struct conn {
 	struct list link;
 	struct list due;
+	uint64_t number; /* older ones have lower ones */
 	struct conn *next_dead;
 	struct locker_client *client;
 	enum conn_state state;
@@ -362,7 +367,7 @@ struct conn {
 	struct list *standing; /* a table of STANDING_LISTS; NULL: nothing ever stands here */
 	size_t load;           /* requests on it */
 	uint64_t requests_sent;
-	uint64_t sent_at_look;     /* that number when surplus_fire() looked last */
+	int64_t idle_ns;           /* when its load fell to 0 last */
 	int64_t read_ns;           /* LANE_OBSERVE: when it had its last turn */
 	struct instant served;     /* the latest write that has succeeded here was sent then */
 	uint64_t overtaken_before; /* serial of the last OVERTAKE; 0: there was none */
@@ -426,6 +431,8 @@ int64_t conn_least_dial_ns(const struct locker_client *c);
 bool conn_connected(struct conn *conn);
 /* The node can be talked to. */
 void conn_greet(struct conn *conn);
+/* Bytes have come that conn_receive() has not read. */
+bool conn_has_unread(const struct conn *conn);
 /* Bytes have come. */
 void conn_receive(struct conn *conn);
 
@@ -437,8 +444,9 @@ enum { BORROW_MS = 50 }; /* a new connection has this time to come up */
 bool conn_can_lend(const struct conn *conn);
 /* NULL: none can. */
 struct conn *conn_find_lender(const struct locker_client *c);
-/* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP or LANE_ASK. */
-bool conn_lend_to_update(struct locker_client *c, struct request *r);
+/* True: @r is the UPDATE of a lock, and is now on an idle connection of LANE_KEEP or LANE_ASK. That
+ * one is not at the node of @silent, which may be NULL. */
+bool conn_lend_to_update(struct locker_client *c, struct request *r, const struct conn *silent);
 void borrow_fire(struct locker_client *c, struct timer *t);
 
 /* ---- closing the connections that a burst of waits or asks has left ---- */

@@ -72,8 +72,7 @@ static void holder_changed(struct follower *f, const struct locker_reply *troubl
 	} else {
 		o->changed = true;
 	}
-	list_remove(&o->callback.link);
-	client_callback(f->client, &o->callback);
+	client_callback_once(f->client, &o->callback);
 }
 
 enum locker_outcome locker_observer_new(struct locker_client *client, struct locker_bytes key,

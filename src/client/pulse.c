@@ -20,14 +20,16 @@ static bool waits_at(
 	       &c->nodes[conn->node] == node;
 }
 
-static struct conn *next_waiting(const struct locker_client *c, const struct node *node)
+static struct conn *oldest_waiting(const struct locker_client *c, const struct node *node)
 {
+	struct conn *oldest = NULL;
+
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);
-		if (waits_at(c, conn, node))
-			return conn;
+		if (waits_at(c, conn, node) && (!oldest || conn->number < oldest->number))
+			oldest = conn;
 	}
-	return NULL;
+	return oldest;
 }
 
 /* Directs the pings to the address of @waiting. */
@@ -104,7 +106,7 @@ static void pulse_felt(struct locker_client *c, struct request *r, const struct 
 	node->pinged = false;
 	if (is_dead)
 		leave_watched_address(c, node);
-	if (c->closing || !next_waiting(c, node)) {
+	if (c->closing || !oldest_waiting(c, node)) {
 		node->watched.bytes = 0;
 		return;
 	}
@@ -135,7 +137,7 @@ static enum locker_verb next_ping(struct node *node)
 void pulse_fire(struct locker_client *c, struct timer *t)
 {
 	struct node *node = container_of(t, struct node, pulse);
-	const struct conn *waiting = next_waiting(c, node);
+	const struct conn *waiting = oldest_waiting(c, node);
 
 	if (!waiting) {
 		node->watched.bytes = 0;

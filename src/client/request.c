@@ -235,8 +235,10 @@ void request_take_off(struct request *r)
 {
 	list_remove(&r->link);
 	list_remove(&r->standing);
-	if (r->conn && --r->conn->load == 0)
+	if (r->conn && --r->conn->load == 0) {
+		r->conn->idle_ns = r->conn->client->now_ns;
 		conn_make_due(r->conn);
+	}
 	if (r->conn && r->conn->overtaken == r)
 		r->conn->overtaken = NULL;
 	r->conn = NULL;

@@ -3,7 +3,10 @@
 
 #include "client/raw.h"
 
-enum { HEAD_START_MS = 25 }; /* with less, a node is not slow for answering after a hedge */
+enum {
+	HEAD_START_MS = 25, /* with less, a node is not slow for answering after a hedge */
+	READ_ON_MS = 100,
+};
 
 static struct bytes key_at(const struct list *link)
 {
@@ -95,6 +98,15 @@ static int64_t patience_owed_ns(const struct locker_client *c, const struct requ
 		       : r->answer_ns - instant_between_ns(r->sent_at, c->now);
 }
 
+/* Pushes are read in turns, and the answer may be behind them. */
+static bool read_on(struct locker_client *c, struct request *r)
+{
+	if (!r->on_wire || r->conn->lane != LANE_OBSERVE || !conn_has_unread(r->conn))
+		return false;
+	timer_set(&c->timers, &r->timer, c->now_ns + READ_ON_MS * NS_PER_MS);
+	return true;
+}
+
 static void request_timeout(struct locker_client *c, struct timer *t)
 {
 	struct request *r = container_of(t, struct request, timer);
@@ -104,7 +116,7 @@ static void request_timeout(struct locker_client *c, struct timer *t)
 	int64_t owed_ns = patience_owed_ns(c, r);
 	char why[96];
 
-	if (wait_longer(c, r))
+	if (read_on(c, r) || wait_longer(c, r))
 		return;
 	(void)snprintf(why, sizeof why, "%.64s: no answer in time", c->nodes[conn->node].address);
 	if (over && owed_ns > 0) {

@@ -3,7 +3,7 @@
  * each lane stays: it gets the next command, and a cursor may depend on it. */
 #include "client/internal.h"
 
-enum { LOOK_MS = 5000 }; /* what is not used between two looks is closed */
+enum { LOOK_MS = 5000 }; /* a look closes what has been idle for as long */
 
 void surplus_watch(struct locker_client *c)
 {
@@ -20,10 +20,9 @@ void surplus_fire(struct locker_client *c, struct timer *t)
 		if (!lane_is_single(conn->lane) || conn->retired)
 			continue;
 		bool is_first = !has_first[conn->lane];
-		bool is_used = conn->load > 0 || conn->requests_sent != conn->sent_at_look;
+		bool is_used = conn->load > 0 || c->now_ns - conn->idle_ns < LOOK_MS * NS_PER_MS;
 
 		has_first[conn->lane] = true;
-		conn->sent_at_look = conn->requests_sent;
 		if (is_first)
 			continue;
 		if (is_used) {

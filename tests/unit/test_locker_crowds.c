@@ -7,7 +7,7 @@
 
 #include "fake_node.h"
 
-enum { BURST = 6, FLOOD = 700 /* pushes: more than two reads */ };
+enum { BURST = 6, FLOOD = 1100 /* pushes: more than three reads */ };
 
 static const char no_quorum[] = "-NOQUORUM 1 of 3 masters reachable; nothing was sent\r\n";
 static struct fake_world world;
@@ -87,6 +87,23 @@ static void test_idle_connections_do_not_lead_back_to_a_node_that_hangs(void **s
 	assert_served_by_node_1(&heard);
 }
 
+/* Danger: the same, for a request whose connection has been retired before. */
+static void test_an_old_ask_does_not_move_to_a_new_connection_of_its_node(void **state)
+{
+	struct heard old, heard;
+
+	ask(&old, false);
+	struct fake_command *command = world_expect(&world, 0, "KEYS a");
+	for (size_t node = 0; node < 2; node++) {
+		ask(&heard, false);
+		world_answer(&world, world_expect(&world, node, "KEYS a"), no_quorum);
+		world_answer(&world, world_expect(&world, 1 - node, "KEYS a"), "+OK\r\n");
+		assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	}
+	world_answer(&world, command, no_quorum);
+	assert_served_by_node_1(&old);
+}
+
 static size_t connections_of(enum lane lane)
 {
 	size_t n = 0;
@@ -137,13 +154,45 @@ static void test_a_long_wait_keeps_its_connection_until_it_ends(void **state)
 	struct heard heard[2] = {0};
 	struct fake_command *waits[] = {wait_for_key(&heard[0]), wait_for_key(&heard[1])};
 
-	pass_seconds(11);
+	pass_seconds(14);
 	for (size_t i = 0; i < 2; i++) {
 		world_answer(&world, waits[i], "_\r\n");
 		assert_int_equal(world_await(&world, &heard[i]), LOCKER_NONE);
 	}
-	pass_seconds(11);
+	pass_seconds(4);
+	assert_int_equal(connections_of(LANE_WAIT), 2);
+	pass_seconds(7);
 	assert_int_equal(connections_of(LANE_WAIT), 1);
+}
+
+/* Danger: long after the client has left a node that hangs, its next wait loses seconds there. */
+static void test_waits_leave_a_node_with_the_other_commands(void **state)
+{
+	static struct heard heard;
+	struct locker_command command = {.key = locker_text("k"),
+		.value = locker_text("v"),
+		.ttl_ms = 900,
+		.wait_ms = 60000};
+	const enum locker_verb waits[] = {LOCKER_WAITFOR, LOCKER_LOCK};
+
+	for (size_t node = 0; node < 2; node++) {
+		for (size_t i = 0; i < 2; i++) {
+			command.verb = waits[i];
+			heard.calls = 0;
+			assert_int_equal(
+				locker_submit(world.client, &command, heard_fn, &heard), LOCKER_OK);
+			world_answer(&world, world_expect_start(&world, node, ""),
+				i == 0 ? "_\r\n" : QUEUED("1") PUSH("1", GRANT("7", "899")));
+			(void)world_await(&world, &heard);
+		}
+		command.verb = LOCKER_READ;
+		assert_int_equal(
+			locker_submit(world.client, &command, heard_fn, &heard), LOCKER_OK);
+		(void)world_expect(&world, node, "READ k");
+		world_pass(&world, 3001);
+		world_answer(&world, world_expect(&world, 1 - node, "READ k"), "_\r\n");
+		world_settle(&world);
+	}
 }
 
 /* Danger: each extension and each callback walks the connections of all waits. */
@@ -251,17 +300,77 @@ static void test_a_flood_of_pushes_is_read_in_turns(void **state)
 		locker_observer_free(observers[i]);
 }
 
+static void slow_token_fn(
+	void *context, struct locker_observer *o, const struct locker_reply *reply)
+{
+	token_fn(context, o, reply);
+	world_pass(&world, 25);
+}
+
+/* Danger: each change sends all callbacks to the end in the same order, and a turn has time for the
+ * first ones only. */
+static void test_each_observer_of_a_busy_key_has_its_turn(void **state)
+{
+	uint64_t tokens[3] = {0};
+	struct locker_observer *observers[3];
+	struct fake_command *watch = NULL;
+
+	for (size_t i = 0; i < 3; i++) {
+		assert_int_equal(locker_observer_new(world.client, locker_text("k"), slow_token_fn,
+					 &tokens[i], &observers[i]),
+			LOCKER_OK);
+		if (i > 0)
+			world_answer(&world, world_expect(&world, 0, "UNOBSERVE k"), ":0\r\n");
+		watch = world_expect(&world, 0, "OBSERVE k");
+		world_answer(&world, watch, "+OK\r\n");
+	}
+	world_settle(&world);
+	for (unsigned token = 1; token <= 20; token++) {
+		push_grants(watch, token, token);
+		world_step(&world);
+	}
+	for (size_t i = 0; i < 3; i++) {
+		assert_true(tokens[i] > 10);
+		locker_observer_free(observers[i]);
+	}
+}
+
+/* Behind a balancer the connection of observers gets pings. Danger: a node that has answered is
+ * left, because the client has not read that far. */
+static void test_an_answer_behind_a_flood_is_not_late(void **state)
+{
+	uint64_t token = 0;
+	struct locker_observer *observer;
+	struct fake_command *watch = observe(&token, &observer);
+
+	world.nodes[0].holder = world.nodes[1].holder = "-NOQUORUM x\r\n";
+	push_grants(watch, 2, FLOOD);
+	client_lock(world.client);
+	struct conn *conn = container_of(world.client->conns.next, struct conn, link);
+	assert_non_null(request_probe(conn, VERB_PING, NULL));
+	client_unlock(world.client);
+	world_step(&world);
+	world_pass(&world, 3001);
+	world_expect_nothing(&world);
+	assert_int_equal(token, FLOOD);
+	locker_observer_free(observer);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_idle_connections_do_not_lead_back_to_a_node_without_quorum),
 		T(test_idle_connections_do_not_lead_back_to_a_node_that_hangs),
+		T(test_an_old_ask_does_not_move_to_a_new_connection_of_its_node),
+		T(test_waits_leave_a_node_with_the_other_commands),
 		T(test_idle_connections_are_closed_but_the_first),
 		T(test_a_long_wait_keeps_its_connection_until_it_ends),
 		T(test_other_commands_do_not_pass_the_waits),
 		T(test_a_turn_ends_amid_slow_callbacks),
 		T(test_a_flood_of_pushes_is_read_in_turns),
+		T(test_each_observer_of_a_busy_key_has_its_turn),
+		T(test_an_answer_behind_a_flood_is_not_late),
 	};
 	return cmocka_run_group_tests_name("locker_crowds", tests, NULL, NULL);
 }

@@ -122,6 +122,50 @@ static void test_direct_update_goes_on_by_the_ordinary_connection(void **state)
 	locker_lock_free(lock);
 }
 
+static void pass_until_commands(size_t node, size_t n, int most_ms)
+{
+	for (int ms = 0; ms < most_ms && world.nodes[node].n_commands < n && !heard.calls;
+		ms += 25) {
+		world_pass(&world, 25);
+		world_settle(&world);
+	}
+}
+
+/* Danger: the repetition borrows an idle connection of the node that has yet to answer the update,
+ * and the lease ends there. */
+static void test_direct_update_is_not_lent_back_to_a_node_that_hangs(void **state)
+{
+	struct locker_lock_options options = {.key = locker_text(OF_SECOND), .ttl_ms = 4000};
+	struct locker_lock *lock;
+
+	open_both();
+	submit(LOCKER_RELEASE, OF_FIRST);
+	world_answer(&world, world_expect_start(&world, 0, "RELEASE"), RELEASED);
+	world_settle(&world);
+	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 1, "LOCK"), GRANT("7", "3999"));
+	world_settle(&world);
+	world_pass(&world, 2100);
+	world.nodes[0].silent = true;
+	heard.calls = 0;
+	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 1, "UPDATE"); /* at the port of the thread */
+	size_t next = world.nodes[1].n_commands + 1;
+	pass_until_commands(1, next, 1000);
+	assert_int_equal(world_await(&world, &heard), LOCKER_UNKNOWN);
+	heard.calls = 0;
+	assert_int_equal(locker_extend_async(lock, 4000, heard_fn, &heard), LOCKER_OK);
+	pass_until_commands(1, next, 1000);
+	assert_true(locker_lock_valid(lock));
+	world_answer(&world, world_expect_start(&world, 1, "UPDATE"), GRANT("7", "3999"));
+	world_settle(&world);
+	pass_until_commands(1, next + 1, 1000);
+	world_answer(&world, world_expect_start(&world, 1, "EXTEND"), GRANT("7", "3999"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	locker_lock_free(lock);
+}
+
 static void test_direct_not_to_another_node(void **state)
 {
 	tell_threads("xy", world.nodes[1].port);
@@ -356,6 +400,7 @@ int main(void)
 		TEST(test_direct_once_it_is_up),
 		TEST(test_direct_whole_node_is_left_when_another_extends_first),
 		TEST(test_direct_update_goes_on_by_the_ordinary_connection),
+		TEST(test_direct_update_is_not_lent_back_to_a_node_that_hangs),
 		TEST(test_direct_not_to_another_node),
 		TEST(test_direct_not_where_it_is_refused),
 		TEST(test_direct_not_by_nonsense),

@@ -382,6 +382,19 @@ static void test_the_address_of_a_waiter_gets_the_pings(void **state)
 	}
 }
 
+/* Danger: the same, because a later waiter of another kind is taken for the oldest. */
+static void test_the_oldest_waiter_gets_the_pings_whatever_its_lane(void **state)
+{
+	use_one_name_for_both();
+	wait_at(0);
+	be_refused_at(0);
+	submit_on_key(
+		(struct locker_command){.verb = LOCKER_LOCK, .ttl_ms = 900, .wait_ms = 60000});
+	world_answer(&world, world_expect_start(&world, 1, "LOCK k"), QUEUED("1"));
+	world_feel_pulse(&world);
+	assert_int_equal(world.nodes[0].pings, 1);
+}
+
 /* Danger: a waiter at a living address hides the later waiters at the dead one. */
 static void test_all_waiters_leave_an_address_that_hangs(void **state)
 {
@@ -654,6 +667,7 @@ int main(void)
 		TEST(test_an_address_that_does_not_answer_is_left),
 		TEST(test_an_address_that_does_not_greet_leaves_time_for_the_next),
 		TEST(test_the_address_of_a_waiter_gets_the_pings),
+		TEST(test_the_oldest_waiter_gets_the_pings_whatever_its_lane),
 		TEST(test_all_waiters_leave_an_address_that_hangs),
 		TEST(test_a_refused_request_does_not_borrow_at_the_same_address),
 		TEST(test_the_last_address_leaves_time_for_a_second_round),
