@@ -1,4 +1,5 @@
 /* `locker acl check`: is a file of users right, and who would lose the connection by it? */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@ struct check {
 	const struct options *o;
 	struct acl *next, *now; /* of the file, and of the node that is asked */
 	unsigned clients, closed;
+	uint64_t unlisted;
 	unsigned closed_of[ACL_USERS_MAX]; /* by the users of @now */
 };
 
@@ -47,6 +49,15 @@ static void take_client(struct check *c, const struct acl *now, struct bytes lin
 	c->closed_of[user - now->users]++;
 }
 
+/* "# 12 more on thread 0 are not shown" */
+static void take_unlisted(struct check *c, struct bytes line)
+{
+	char start[16];
+
+	(void)snprintf(start, sizeof start, "%.*s", (int)line.len - 2, (const char *)line.p + 2);
+	c->unlisted += strtoul(start, NULL, 10);
+}
+
 static void take_clients(struct check *c, struct bytes text)
 {
 	while (text.len > 0) {
@@ -55,6 +66,8 @@ static void take_clients(struct check *c, struct bytes text)
 
 		if (n > 3 && memcmp(text.p, "id=", 3) == 0)
 			take_client(c, c->now, bytes_of(text.p, n));
+		else if (n > 2 && memcmp(text.p, "# ", 2) == 0)
+			take_unlisted(c, bytes_of(text.p, n));
 		n += end != NULL;
 		text = bytes_of(text.p + n, text.len - n);
 	}
@@ -103,6 +116,18 @@ static enum status ask_list(
 	return reply_failed(reply) ? reply_report(c->o, reply) : STATUS_DONE;
 }
 
+static enum status report_unlisted(const struct check *c, const char *address)
+{
+	char why[WHY_BYTES];
+
+	(void)snprintf(why, sizeof why,
+		"%.256s: %" PRIu64
+		" more connections were not checked: its CLIENT LIST has no room for them",
+		address, c->unlisted);
+	(void)fflush(stdout);
+	return report_failure(c->o, STATUS_UNSURE, "error", bytes_str(why));
+}
+
 /* Its users, then its clients. */
 static enum status ask_client(struct check *c, struct locker_client *client, const char *address)
 {
@@ -117,6 +142,8 @@ static enum status ask_client(struct check *c, struct locker_client *client, con
 	if (status == STATUS_DONE && c->now) {
 		take_clients(c, reply.value->str);
 		print_clients(c, c->now, address);
+		if (c->unlisted > 0)
+			status = report_unlisted(c, address);
 	}
 	reply_free(&reply);
 	acl_free(c->now);
@@ -147,6 +174,7 @@ static enum status ask_nodes(struct check *c)
 		if (*address == '\0')
 			continue;
 		c->clients = c->closed = 0;
+		c->unlisted = 0;
 		memset(c->closed_of, 0, sizeof c->closed_of);
 		enum status status = ask_node(c, address);
 		worst = status > worst ? status : worst;

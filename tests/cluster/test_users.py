@@ -3,6 +3,7 @@
 
 Environment, beside the harness': LIBRARY_PROGRAMS and NPM_CLIENTS, as in test_other_clients.py.
 """
+import contextlib
 import hashlib
 import json
 import os
@@ -259,6 +260,18 @@ class Program(Guarded):
         wrong = self.locker(cluster[1], "acl", "check", other)
         self.assertEqual(wrong.returncode, 2)
         self.assertIn(f"{other}:3: user x is on and has no password", wrong.stderr)
+
+    def test_check_says_whom_it_has_not_seen(self):
+        """Danger: "0 would be closed" of a list that the node has cut short."""
+        node = self.cluster(threads=1, output_limit="64K")[1]
+        with contextlib.ExitStack() as crowd:
+            for _ in range(200):
+                crowd.enter_context(node.client("kit", KIT))
+            done = self.locker(node, "acl", "check", self.path, LOCKER_AUTH=f"ops:{OPS}")
+        self.assertEqual(done.returncode, 3, done.stderr)
+        listed = int(re.search(r": 0 of (\d+) connections", done.stdout)[1])
+        self.assertIn(int(re.search(r": (\d+) more connections were not checked", done.stderr)[1]) + listed,
+                      range(201, 205))
 
     def test_top_marks_nodes_that_differ(self):
         cluster = self.cluster(2)
