@@ -70,12 +70,12 @@ void ask_word(struct locker_client *c, const char *word, struct reply *r)
 	ask(c, &words, r);
 }
 
-const struct resp_value *ask_locks(struct locker_client *c, const char *prefix, unsigned count,
-	int64_t *cursor, struct reply *r)
+static void ask_page(struct locker_client *c, const char *prefix, unsigned count, int64_t cursor,
+	struct reply *r)
 {
 	char cursor_text[24], count_text[24];
 
-	(void)snprintf(cursor_text, sizeof cursor_text, "%" PRId64, *cursor);
+	(void)snprintf(cursor_text, sizeof cursor_text, "%" PRId64, cursor);
 	(void)snprintf(count_text, sizeof count_text, "%u", count);
 	const struct locker_bytes argv[] = {locker_text("LOCKS"), locker_text("CURSOR"),
 		locker_text(cursor_text), locker_text("COUNT"), locker_text(count_text),
@@ -83,9 +83,17 @@ const struct resp_value *ask_locks(struct locker_client *c, const char *prefix, 
 	const struct locker_words words = {.at = argv,
 		.n = prefix ? 7 : 5,
 		.repeat = LOCKER_REPEAT_READ,
-		.same_node = *cursor != 0};
+		.same_node = cursor != 0};
 
 	ask(c, &words, r);
+}
+
+const struct resp_value *ask_locks(struct locker_client *c, const char *prefix, unsigned count,
+	int64_t *cursor, struct reply *r)
+{
+	ask_page(c, prefix, count, *cursor, r);
+	if (count > 1 && reply_is_error(r, "LIMIT ")) /* long values, and a low --output-limit */
+		ask_page(c, prefix, 1, *cursor, r);
 	const struct resp_value *page = r->value;
 	if (!page || page->type != RESP_ARRAY || page->num != 2 || page[1].type != RESP_INT ||
 		page[2].type != RESP_ARRAY)

@@ -107,6 +107,12 @@ class NodesCheck(Checking):
                     self.assertEqual(status, NOT_NOW)
                     self.assertInTime(reason in text, f"heartbeats, or the reason is wrong: {text}")
 
+    def test_long_values_beside_a_low_output_limit(self) -> None:
+        with Cluster(3, threads=1, slots=1, output_limit="1M", **PATIENT) as cluster, cluster[1].client() as holder:
+            for i in range(400):
+                self.granted(holder.cmd("LOCK", f"k{i}", "v" * 4096, 60000))
+            self.says(DONE, "has a copy to spare", cluster.addresses(), "--wait", "30s")
+
     def test_it_does_not_ask_for_hot_keys(self) -> None:
         """Danger: HOT costs a far operator a third of the short look, and counts as denied to a user with few keys."""
         address = free_address()
