@@ -154,7 +154,7 @@ int top_program(const struct options *o, int n, char **words)
 
 	if (r)
 		return r;
-	nodes.wants_hot = true;
+	nodes.wants_hot = nodes.takes_slow = true;
 	enum status status = watch_open(&nodes, o);
 	if (status != STATUS_DONE)
 		return status;

@@ -140,6 +140,9 @@ static void tell(struct watch *w, unsigned round, bool ok)
 	} else {
 		take_why(w);
 	}
+	bool is_late = w->hangs || round != w->all->round;
+	w->late_ns = is_late ? instant_now().boot_ns - w->begun_ns : 0;
+	w->begun_ns = 0;
 	w->ok = ok;
 	w->answered = round;
 	w->hangs &= !ok && !w->denies;
@@ -157,6 +160,7 @@ static void *watch_main(void *arg)
 		while (w->all->round == round)
 			pthread_cond_wait(&w->all->wake, &w->all->mutex);
 		round = w->all->round;
+		w->begun_ns = instant_now().boot_ns;
 		pthread_mutex_unlock(&w->all->mutex);
 		tell(w, round, look(w));
 	}
@@ -226,7 +230,7 @@ void watch_ask(struct watched *all)
 
 bool watch_answers(const struct watch *w)
 {
-	return w->ok && w->answered == w->all->round;
+	return w->ok && (w->answered == w->all->round || w->is_slow);
 }
 
 bool watch_done(struct watched *all)
@@ -242,12 +246,21 @@ bool watch_done(struct watched *all)
 	return done;
 }
 
+/* Its last look came too late, and this one has not taken much longer so far. */
+static bool is_slow(const struct watch *w)
+{
+	int64_t ns = w->begun_ns == 0 ? 0 : instant_now().boot_ns - w->begun_ns;
+
+	return w->all->takes_slow && ns < 2 * w->late_ns;
+}
+
 void watch_lock(struct watched *all)
 {
 	pthread_mutex_lock(&all->mutex);
 	for (unsigned i = 0; i < all->n; i++) {
 		struct watch *w = &all->v[i];
 
+		w->is_slow = w->answered != all->round && is_slow(w);
 		if (w->answered == all->round)
 			continue;
 		w->hangs = true;

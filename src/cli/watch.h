@@ -52,6 +52,9 @@ struct watch {
 	bool ok;           /* @told is of that round; else @why tells */
 	bool denies;       /* not @ok: the node has refused this user */
 	bool hangs;        /* a round was closed without it, and it has not answered since */
+	bool is_slow;      /* the same, but it answers: its last look counts for this round */
+	int64_t begun_ns;  /* of the look under way; 0: none is */
+	int64_t late_ns; /* what its last look took, if that came too late for its round; else 0 */
 	char why[256];
 	struct told told;
 };
@@ -60,7 +63,8 @@ struct watched {
 	int news_fd; /* readable: somebody is through */
 	pthread_mutex_t mutex;
 	pthread_cond_t wake;
-	bool wants_hot; /* also ask for the busiest keys; set before watch_start() */
+	bool wants_hot;  /* also ask for the busiest keys; set before watch_start() */
+	bool takes_slow; /* show a node whose looks all come too late; likewise */
 	unsigned round;
 	unsigned n;
 	struct watch v[WATCHED_MAX];
@@ -77,5 +81,5 @@ bool watch_done(struct watched *all);
 /* Wait for nobody any longer, and lock: what stands in @all stays until watch_unlock(). */
 void watch_lock(struct watched *all);
 void watch_unlock(struct watched *all);
-/* Under the lock: has it told of this round? */
+/* Under the lock: has it told of this round, or is it slow? */
 bool watch_answers(const struct watch *w);

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`locker top`: what it shows of a cluster, to people and to machines, and how it leaves a terminal."""
+import contextlib
 import fcntl
 import json
 import os
@@ -7,12 +8,14 @@ import pty
 import re
 import select
 import signal
+import socket
 import struct
 import subprocess
 import termios
 import time
 
-from harness import LOCKER_CLI, Cluster, ClusterCase, TestCase, eventually, free_address, main
+from harness import LOCKER_CLI, Cluster, ClusterCase, TestCase, background, eventually, free_address, main
+from networks import split
 
 DONE, _, USAGE, _, UNREACHABLE = range(5)
 
@@ -192,7 +195,28 @@ class Top(ClusterCase):
         self.assertEqual(terminal.process.wait(60), 0)
 
 
+def relay_slowly(listener: socket.socket, node: socket.socket) -> None:
+    listener.settimeout(60)
+    with listener.accept()[0] as client, contextlib.suppress(ConnectionError):
+        while (ready := select.select([client, node], [], [], 60)[0]) and (data := ready[0].recv(1 << 20)):
+            if ready[0] is client:
+                time.sleep(0.45)  # three commands take longer than a picture waits
+            (client if ready[0] is node else node).sendall(data)
+
+
 class Failures(TestCase):
+    def test_a_slow_node_is_shown(self) -> None:
+        """Danger: "no node answers", just when the nodes are overloaded."""
+        with (Cluster(1) as cluster, socket.create_server(("127.0.0.1", 0)) as listener,
+              socket.create_connection(split(cluster[1].address)) as node):
+            background(relay_slowly, listener, node)
+            terminal = Terminal(self, 24, "--node", f"127.0.0.1:{listener.getsockname()[1]}", "top")
+            terminal.sees(rb"master +active")
+            cluster[1].pause()
+            terminal.sees(rb"127\.0\.0\.1:\d+: no ")
+            cluster[1].resume()
+            terminal.process.kill()
+
     def test_a_node_that_is_stopped_and_one_that_is_killed(self):
         with Cluster(3, attempt_time=500) as cluster:
             process = subprocess.Popen(
