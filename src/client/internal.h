@@ -431,8 +431,6 @@ int64_t conn_least_dial_ns(const struct locker_client *c);
 bool conn_connected(struct conn *conn);
 /* The node can be talked to. */
 void conn_greet(struct conn *conn);
-/* Bytes have come that conn_receive() has not read. */
-bool conn_has_unread(const struct conn *conn);
 /* Bytes have come. */
 void conn_receive(struct conn *conn);
 

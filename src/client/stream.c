@@ -1,6 +1,5 @@
 #include <errno.h>
 #include <sys/epoll.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "client/internal.h"
@@ -113,13 +112,6 @@ static bool parse_all(struct conn *conn)
 	}
 	buf_drop_front(&conn->in, done);
 	return true;
-}
-
-bool conn_has_unread(const struct conn *conn)
-{
-	int bytes = 0;
-
-	return ioctl(conn->fd, FIONREAD, &bytes) == 0 && bytes > 0;
 }
 
 void conn_receive(struct conn *conn)

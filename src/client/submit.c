@@ -1,5 +1,6 @@
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 
 #include "client/raw.h"
 
@@ -98,10 +99,17 @@ static int64_t patience_owed_ns(const struct locker_client *c, const struct requ
 		       : r->answer_ns - instant_between_ns(r->sent_at, c->now);
 }
 
+static bool has_unread(const struct conn *conn)
+{
+	int bytes = 0;
+
+	return ioctl(conn->fd, FIONREAD, &bytes) == 0 && bytes > 0;
+}
+
 /* Pushes are read in turns, and the answer may be behind them. */
 static bool read_on(struct locker_client *c, struct request *r)
 {
-	if (!r->on_wire || r->conn->lane != LANE_OBSERVE || !conn_has_unread(r->conn))
+	if (!r->on_wire || r->conn->lane != LANE_OBSERVE || !has_unread(r->conn))
 		return false;
 	timer_set(&c->timers, &r->timer, c->now_ns + READ_ON_MS * NS_PER_MS);
 	return true;
