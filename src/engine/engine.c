@@ -190,14 +190,10 @@ static void on_op(struct engine *e, const struct op_request *r)
 	if ((r->kind == OP_LOCK && alone_lock(e, r)) ||
 		(r->kind == OP_RELEASE && alone_release(e, r)))
 		return;
-	uint64_t memory_full = e->stats.memory_full;
 	struct op *op = op_new(e, r);
 	if (op == NULL) {
-		bool by_memory = e->stats.memory_full != memory_full;
 		e->stats.limit++;
-		reply_now(e, r, OUT_LIMIT,
-			by_memory ? "waits with long keys or values for --max-memory"
-				  : "operations in flight");
+		reply_now(e, r, OUT_LIMIT, "operations in flight");
 		return;
 	}
 	switch (r->kind) {

@@ -4,7 +4,7 @@
 
 struct validation {
 	const struct engine *e;
-	uint64_t leases, promises, hidden, staged, shadows, resync;
+	uint64_t leases, promises, hidden, staged, shadows, resync, sides;
 };
 
 static void validate_slot(void *arg, struct map_slot slot)
@@ -33,6 +33,7 @@ static void validate_slot(void *arg, struct map_slot slot)
 	else
 		v->leases++;
 	const struct side *side = l->side == 0 ? NULL : arena_at(&v->e->table.arena, l->side);
+	v->sides += side != NULL;
 	if (side != NULL && side->probe != 0)
 		CHECK(v->e->recovery.probes[side->probe - 1].lease == slot.value);
 }
@@ -74,6 +75,7 @@ void engine_validate(const struct engine *e)
 		v.hidden == e->table.n_hidden);
 	CHECK(v.staged == e->table.n_reported && v.shadows == e->table.n_in_doubt &&
 		v.resync == e->table.n_in_repair);
+	CHECK(v.sides == e->table.n_sides);
 	wheel_validate(&e->repairs.wheel);
 	CHECK(e->repairs.wheel.count == e->repairs.used);
 	CHECK(e->table.wheel.count == e->table.leases.count);

@@ -136,19 +136,6 @@ static void repaired_locks_take_no_more_room(void **state)
 	fixture_free(f);
 }
 
-static unsigned wait_until_refused(struct fixture *f, const char *value, uint64_t *tags)
-{
-	for (unsigned n = 0; n < 400; n++) {
-		tags[n] = fixture_lock_wait(f, 1, "busy", value, TTL_MS, TTL_MS);
-		if (fixture_result(f, tags[n]) == NULL)
-			continue;
-		assert_int_equal(fixture_outcome(f, tags[n]), OUT_LIMIT);
-		assert_non_null(strstr(fixture_result(f, tags[n])->r.limit, "--max-memory"));
-		return n;
-	}
-	return 400;
-}
-
 /* Danger: one crowd of waiters fills the memory, and the master votes for no lock of anybody. */
 static void long_waits_leave_room_for_locks(void **state)
 {
@@ -158,13 +145,61 @@ static void long_waits_leave_room_for_locks(void **state)
 	struct fixture *f = fixture_new(1, one_mebibyte);
 	memset(value, 'v', sizeof value - 1);
 	fixture_lock_ok(f, 1, "busy", "holder", TTL_MS);
-	unsigned n = wait_until_refused(f, value, tags);
-	assert_in_range(n, 100, 131);
-	fixture_lock_ok(f, 1, "other", value, TTL_MS);
-	assert_null(fixture_result(f, fixture_lock_wait(f, 1, "other", "short", TTL_MS, TTL_MS)));
-	for (unsigned i = 0; i < n; i++)
+	uint64_t before = fixture_stats(f, 1).lease_bytes;
+	for (unsigned i = 0; i < 400; i++)
+		tags[i] = fixture_lock_wait(f, 1, "busy", value, TTL_MS, TTL_MS);
+	assert_int_equal(fixture_stats(f, 1).waiters, 400);
+	assert_int_equal(await(f, fixture_lock_wait(f, 1, "free", value, TTL_MS, 1000)), OUT_OK);
+	assert_int_equal(await(f, fixture_release(f, 1, "free", value)), OUT_OK);
+	for (unsigned i = 0; i < 400; i++)
 		fixture_cancel(f, 1, tags[i]);
-	assert_in_range(wait_until_refused(f, value, tags), n - 1, n);
+	fixture_run_ms(f, 1);
+	assert_int_equal(fixture_stats(f, 1).lease_bytes, before);
+	fixture_free(f);
+}
+
+static void little_memory(struct engine_config *cfg)
+{
+	cfg->max_bytes = 100 << 10;
+}
+
+/* Locks until the memory is full, and then each one is written. Returns how many there are. */
+static unsigned fill_and_write(struct fixture *f)
+{
+	unsigned n = 0;
+	while (await(f, fixture_lock(f, 1, numbered("k", n), "9", TTL_MS)) == OUT_OK)
+		n++;
+	for (unsigned i = 0; i < n; i++)
+		assert_int_equal(
+			await(f, fixture_update(f, 1, numbered("k", i), "9", "8")), OUT_OK);
+	assert_true(fixture_stats(f, 1).lease_bytes > f->node[1].cfg.max_bytes);
+	return n;
+}
+
+/* Danger: holders have renewed by writes, and a master can never take its own locks back. */
+static void written_locks_fit_again_after_a_restart(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, little_memory);
+	unsigned n = fill_and_write(f);
+	/* Its index may be cut otherwise. */
+	for (unsigned i = 0; i < n / 20; i++)
+		assert_int_equal(await(f, fixture_release(f, 1, numbered("k", i), "8")), OUT_OK);
+	fixture_resync(f, 3);
+	fixture_run_ms(f, 5000);
+	assert_true(fixture_is_active(f, 3));
+	assert_int_equal(fixture_stats(f, 3).leases, n - n / 20);
+	assert_int_equal(await(f, fixture_lock(f, 1, "new", "v", TTL_MS)), OUT_LIMIT);
+	fixture_free(f);
+}
+
+/* Danger: a holder renews with a counter, and loses its lock when that gets another digit. */
+static void longer_value_in_the_same_room_is_written(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, little_memory);
+	(void)fill_and_write(f);
+	assert_int_equal(await(f, fixture_update(f, 1, "k0", "8", "10")), OUT_OK);
 	fixture_free(f);
 }
 
@@ -176,6 +211,8 @@ int main(void)
 		cmocka_unit_test(extension_beside_full_masters_is_unknown),
 		cmocka_unit_test(repaired_locks_take_no_more_room),
 		cmocka_unit_test(long_waits_leave_room_for_locks),
+		cmocka_unit_test(written_locks_fit_again_after_a_restart),
+		cmocka_unit_test(longer_value_in_the_same_room_is_written),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,11 +35,3 @@ void budget_trim(struct budget_part *p, uint64_t used)
 	(void)atomic_fetch_add_explicit(&p->of->left, p->mine - used - keep, memory_order_relaxed);
 	p->mine = used + keep;
 }
-
-uint64_t budget_left(const struct budget_part *p, uint64_t used)
-{
-	uint64_t most = p->mine;
-	if (p->of != NULL)
-		most += atomic_load_explicit(&p->of->left, memory_order_relaxed);
-	return most > used ? most - used : 0;
-}

@@ -28,9 +28,6 @@ bool budget_reserve(struct budget_part *p, uint64_t used);
 /* Give back most of what is reserved beyond @used. */
 void budget_trim(struct budget_part *p, uint64_t used);
 
-/* What could be reserved beyond @used now. */
-uint64_t budget_left(const struct budget_part *p, uint64_t used);
-
 static inline bool budget_fits(struct budget_part *p, uint64_t used)
 {
 	return used <= p->mine || budget_reserve(p, used);

@@ -139,23 +139,11 @@ static void fill(const struct engine *e, struct op *op, uint32_t index, const st
 	op->deadline_ns = e->now.fast_ns + (e->cfg.op_timeout_ms + r->wait_ms) * NS_PER_MS;
 }
 
-/* Texts count for max_bytes. Those of a crowd that waits for hours must leave room for locks, so
- * they take no more than stays free. */
-static bool wait_fits(const struct engine *e, size_t bytes)
-{
-	uint64_t left = budget_left(&e->table.budgets.bytes, table_bytes(e) + bytes);
-	return e->ops.waiting_bytes + bytes <= left;
-}
-
 /* Room for the texts, if they are long, and for a name under which it can be cancelled. */
 static bool has_room(struct engine *e, struct op *op, bool waits)
 {
 	size_t bytes = text_bytes(op);
 	if (bytes > OP_TEXT_BYTES) {
-		if (waits && !wait_fits(e, bytes)) {
-			e->stats.memory_full++;
-			return false;
-		}
 		op->block = arena_alloc(&e->table.arena, bytes);
 		if (op->block == 0)
 			return false;
@@ -167,7 +155,7 @@ static bool has_room(struct engine *e, struct op *op, bool waits)
 	if (!op->in_waiting && op->block != 0)
 		arena_free(&e->table.arena, op->block, bytes);
 	else if (op->block != 0)
-		e->ops.waiting_bytes += bytes;
+		e->ops.waiting_bytes += arena_block_bytes(bytes);
 	return op->in_waiting;
 }
 
@@ -206,7 +194,7 @@ void op_free(struct engine *e, struct op *op)
 	if (op->in_queue)
 		e->hooks->left(e, op);
 	if (op->block != 0) {
-		e->ops.waiting_bytes -= op->in_waiting ? text_bytes(op) : 0;
+		e->ops.waiting_bytes -= op->in_waiting ? arena_block_bytes(text_bytes(op)) : 0;
 		block_dispose(e, op->block, text_bytes(op));
 	}
 	op->state = OPS_FREE;

@@ -9,8 +9,7 @@ static void drop_idle_side(struct engine *e, struct lease *l)
 	if (version_cmp(side->vb, first) != 0 || version_cmp(side->pb, first) != 0 ||
 		side->last_op != 0 || side->rival_until_ns != 0)
 		return;
-	block_dispose(e, l->side, sizeof *side);
-	l->side = 0;
+	lease_drop_side(e, l);
 }
 
 /* So many hold the instance that the others cannot rule it out: there is nothing to verify, and

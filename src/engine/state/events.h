@@ -276,8 +276,7 @@ struct engine_stats {
 	uint64_t resync;       /* single keys without a vote */
 	uint64_t memory_bytes; /* touched so far, approximately */
 	uint64_t lease_bytes;  /* in use by leases, their index and operations */
-	uint64_t leases_full,
-		memory_full; /* refused: entries at max_leases; entries and waits at max_bytes */
+	uint64_t leases_full, memory_full; /* entries refused at max_leases, at max_bytes */
 	uint64_t granted, refused, released, extended, updated, expired;
 	uint64_t stale, retries, aborts, queries, dissolved, no_quorum, unknown, limit;
 	uint64_t healed;    /* entries got back from others, slots after a restart not counted */

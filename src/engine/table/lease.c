@@ -2,6 +2,8 @@
 
 #include "engine/table/table.h"
 
+enum { SIDE_BLOCK_BYTES = (sizeof(struct side) + ARENA_UNIT - 1) / ARENA_UNIT * ARENA_UNIT };
+
 static size_t block_bytes(const struct lease *l)
 {
 	return sizeof *l + l->key_bytes + l->value_bytes;
@@ -100,10 +102,13 @@ void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear
 		log_visible_change(e, l);
 }
 
-static bool bytes_fit(struct engine *e, size_t more)
+/* A side record is never refused, for a holder needs it to renew. So side records may overfill the
+ * budget. They keep new locks out, but none that is @held already: a master has to be able to take
+ * back what it had before a restart. */
+static bool bytes_fit(struct engine *e, size_t more, bool held)
 {
-	/* The index may grow by a segment for it. */
-	if (budget_fits(&e->table.budgets.bytes, table_bytes(e) + MAP_GROWTH_BYTES + more))
+	uint64_t spared = held ? e->table.n_sides * SIDE_BLOCK_BYTES : 0;
+	if (budget_fits(&e->table.budgets.bytes, table_bytes(e) - spared + more))
 		return true;
 	e->stats.memory_full++;
 	return false;
@@ -117,14 +122,14 @@ bool lease_has_room(const struct engine *e, size_t data_bytes)
 }
 
 /* Room for an entry of this key, in the table already; 0: none. */
-static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes)
+static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes, bool held)
 {
 	size_t bytes = sizeof(struct lease) + data_bytes;
 	if (!budget_fits(&e->table.budgets.leases, e->table.leases.count + 1)) {
 		e->stats.leases_full++;
 		return 0;
 	}
-	if (!bytes_fit(e, bytes))
+	if (!bytes_fit(e, MAP_GROWTH_BYTES + bytes, held)) /* the index may grow by a segment */
 		return 0;
 	uint32_t ref = arena_alloc(&e->table.arena, bytes);
 	if (ref == 0) {
@@ -147,7 +152,7 @@ static uint16_t hidden_flag(struct bytes key)
 
 uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 {
-	uint32_t ref = entry_alloc(e, hash, m->key.len + m->value.len);
+	uint32_t ref = entry_alloc(e, hash, m->key.len + m->value.len, false);
 	if (ref == 0)
 		return 0;
 	struct lease *l = lease_at(e, ref);
@@ -259,6 +264,27 @@ void lease_put_in_doubt(struct engine *e, uint32_t ref, struct ballot uid, uint6
 	verify_doubt(e, ref, uid);
 }
 
+static uint32_t side_new(struct engine *e)
+{
+	uint32_t ref = arena_alloc(&e->table.arena, sizeof(struct side));
+	e->table.n_sides += ref != 0;
+	return ref;
+}
+
+static void side_free(struct engine *e, uint32_t ref)
+{
+	if (ref == 0)
+		return;
+	e->table.n_sides--;
+	block_dispose(e, ref, sizeof(struct side));
+}
+
+void lease_drop_side(struct engine *e, struct lease *l)
+{
+	side_free(e, l->side);
+	l->side = 0;
+}
+
 static void end(struct engine *e, uint64_t hash, uint32_t ref, bool wake)
 {
 	struct lease *l = lease_at(e, ref);
@@ -275,8 +301,7 @@ static void end(struct engine *e, uint64_t hash, uint32_t ref, bool wake)
 	wheel_remove(&e->table.wheel, ref);
 	promise_drop_answers(e, l);
 	count_lease(e, l, -1);
-	if (l->side != 0)
-		block_dispose(e, l->side, sizeof(struct side));
+	side_free(e, l->side);
 	name_drop(e, l->name);
 	if (wake)
 		key_ended(e, hash, lease_key(l));
@@ -327,7 +352,8 @@ uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct b
 {
 	struct lease *old = lease_at(e, ref);
 	size_t bytes = sizeof *old + old->key_bytes + value.len;
-	if (value.len > old->value_bytes && !bytes_fit(e, value.len - old->value_bytes))
+	size_t had = arena_block_bytes(block_bytes(old)), needs = arena_block_bytes(bytes);
+	if (needs > had && !bytes_fit(e, needs - had, true))
 		return 0;
 	uint32_t to = arena_alloc(&e->table.arena, bytes);
 	if (to == 0)
@@ -367,7 +393,7 @@ bool lease_is_sticky(const struct engine *e, const struct lease *l, uint16_t slo
 struct side *lease_side(struct engine *e, struct lease *l)
 {
 	if (l->side == 0) {
-		uint32_t ref = arena_alloc(&e->table.arena, sizeof(struct side));
+		uint32_t ref = side_new(e);
 		if (ref == 0)
 			return NULL;
 		struct side *s = arena_at(&e->table.arena, ref);
@@ -469,8 +495,16 @@ static void fill(
 /* The side record of what was told; false: no room. */
 static bool take_side(struct engine *e, const struct sync_entry *s, uint32_t *ret)
 {
-	*ret = is_written(s) ? arena_alloc(&e->table.arena, sizeof(struct side)) : 0;
+	*ret = is_written(s) ? side_new(e) : 0;
 	return !is_written(s) || *ret != 0;
+}
+
+static void side_unused(struct engine *e, uint32_t ref)
+{
+	if (ref == 0)
+		return;
+	e->table.n_sides--;
+	arena_free(&e->table.arena, ref, sizeof(struct side));
 }
 
 static uint32_t entry_told(
@@ -479,10 +513,9 @@ static uint32_t entry_told(
 	uint32_t side = 0;
 	if (!take_side(e, s, &side))
 		return 0;
-	uint32_t ref = entry_alloc(e, hash, s->key.len + s->value.len);
+	uint32_t ref = entry_alloc(e, hash, s->key.len + s->value.len, true);
 	if (ref == 0) {
-		if (side != 0)
-			arena_free(&e->table.arena, side, sizeof(struct side));
+		side_unused(e, side);
 		return 0;
 	}
 	fill(e, ref, side, s, flags);
@@ -558,8 +591,7 @@ uint32_t lease_replace(
 	size_t bytes = sizeof(struct lease) + s->key.len + s->value.len;
 	uint32_t to = arena_alloc(&e->table.arena, bytes);
 	if (to == 0) {
-		if (side != 0)
-			arena_free(&e->table.arena, side, sizeof(struct side));
+		side_unused(e, side);
 		return 0;
 	}
 	map_slot_of(&e->table.leases, hash, ref)->value = to;
@@ -572,8 +604,7 @@ uint32_t lease_replace(
 	wheel_remove(&e->table.wheel, ref);
 	count_lease(e, old, -1);
 	name_drop(e, old->name);
-	if (old->side != 0)
-		block_dispose(e, old->side, sizeof(struct side));
+	side_free(e, old->side);
 	block_dispose(e, ref, block_bytes(old));
 	return to;
 }
@@ -650,7 +681,7 @@ uint32_t lease_add_report(struct engine *e, uint64_t hash, uint32_t ref, const s
 uint32_t lease_block(struct engine *e, uint64_t hash, struct bytes key)
 {
 	CHECK_SLOW(slot_votes(e, slot_of(e, hash)) && lease_find(e, hash, key) == 0);
-	uint32_t ref = entry_alloc(e, hash, key.len);
+	uint32_t ref = entry_alloc(e, hash, key.len, true);
 	if (ref == 0)
 		return 0;
 	struct lease *l = lease_at(e, ref);

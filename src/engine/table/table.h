@@ -3,10 +3,12 @@
 
 #include "engine/outbox/outbox.h"
 
-/* What --max-memory bounds: entries and their index. */
+/* What --max-memory bounds: entries and their index. Not the texts of waits: a crowd that waits for
+ * hours would keep this master from voting. */
 static inline uint64_t table_bytes(const struct engine *e)
 {
-	return e->table.arena.used_bytes + e->table.leases.used_bytes + e->table.names.used_bytes;
+	return e->table.arena.used_bytes + e->table.leases.used_bytes + e->table.names.used_bytes -
+	       e->ops.waiting_bytes;
 }
 
 /* ---- lease.c ---- */
@@ -57,6 +59,8 @@ static inline bool lease_has_first_value(const struct engine *e, const struct le
 	return version_cmp(lease_vb(e, l), (struct version){l->token, l->cid, 0}) == 0;
 }
 
+/* The entry has none from now on. */
+void lease_drop_side(struct engine *e, struct lease *l);
 uint64_t lease_last_op(const struct engine *e, const struct lease *l);
 /* May this coordinator write or release in one round, without PREPARE? */
 bool lease_is_sticky(const struct engine *e, const struct lease *l, uint16_t slot);
