@@ -148,6 +148,16 @@ static void adopt(struct node *n, const struct members_register *reg, const stru
 	voting_role(n, &was, now);
 }
 
+/* A change that this node has missed while it moved lists it where it was. */
+static void keep_own_address(struct node *n, const struct clocks *now)
+{
+	const struct member *own = membership_find(&n->self.config, n->self.node);
+	if (n->self.moved && own != NULL && strcmp(own->addr, n->self.peer_addr) != 0 &&
+		member_addr_may_replace(n->self.peer_addr, own->addr))
+		n->peer_has_moved |=
+			members_moved(n->members, now->mclk, own->id, n->self.peer_addr);
+}
+
 /* Also while the state file cannot be written. */
 static void adopt_addresses(struct node *n)
 {
@@ -221,10 +231,15 @@ static void tell_peer(struct node *n, uint8_t node)
 	control_tell_all(n, MAIL_PEER_EPOCH, told, sizeof *told);
 }
 
-void configuration_address(struct node *n, uint8_t node, const char *addr, uint8_t misnamed)
+static void note_misnamed(struct node *n, uint8_t node, uint8_t misnamed)
 {
 	n->peers[node].misnamed = misnamed;
 	members_misnames(n->members, node, misnamed != 0);
+}
+
+void configuration_address(struct node *n, uint8_t node, const char *addr, uint8_t misnamed)
+{
+	note_misnamed(n, node, misnamed);
 	(void)snprintf(n->peers[node].addr, sizeof n->peers[node].addr, "%s", addr);
 }
 
@@ -276,6 +291,9 @@ static void take_message(
 		complain(n, head.node, "has other constants (--slots, ...)", now);
 		return;
 	}
+	/* Either side may have learnt of a move since their hellos. */
+	if (msg.kind == CONFIG_NEWS && msg.config.epoch == n->self.config.epoch)
+		note_misnamed(n, head.node, handshake_misnamed(&n->self, &msg.config));
 	members_receive(n->members, now->mclk, head.node, &msg);
 	members_slots(n->members, head.node, head.slots_in_sync);
 	tell_peer(n, head.node);
@@ -433,6 +451,7 @@ void configuration_serve(struct node *n, const struct clocks *now)
 	if (members_due_ns(n->members) <= now->mclk)
 		members_tick(n->members, now->mclk);
 	log_abstention(n, now);
+	keep_own_address(n, now);
 	adopt_addresses(n);
 	send_messages(n);
 	tell_settled(n);

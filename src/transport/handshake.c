@@ -275,11 +275,11 @@ bool handshake_may_move(
 	return handshake_moved(self, theirs, addr) && member_addr_may_replace(addr, seen);
 }
 
-uint8_t handshake_misnamed(const struct identity *self, const struct hello *theirs)
+uint8_t handshake_misnamed(const struct identity *self, const struct membership *theirs)
 {
 	const struct membership *m = &self->config;
 	for (unsigned i = 0; i < m->n_masters; i++) {
-		const struct member *found = membership_find(&theirs->config, m->masters[i].id);
+		const struct member *found = membership_find(theirs, m->masters[i].id);
 		if (found != NULL && strcmp(found->addr, m->masters[i].addr) != 0)
 			return found->id;
 	}

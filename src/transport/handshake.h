@@ -78,7 +78,7 @@ bool handshake_may_move(const struct identity *self, const struct hello *theirs,
 bool handshake_moved(const struct identity *self, const struct hello *theirs, const char *addr);
 /* The first member that both know, by different addresses; 0: none. Possible as long as nobody has
  * changed the first configuration, which every node takes from its own --masters. */
-uint8_t handshake_misnamed(const struct identity *self, const struct hello *theirs);
+uint8_t handshake_misnamed(const struct identity *self, const struct membership *theirs);
 /* Note an accepted hello, for link @link_index. */
 void handshake_note(struct identity *self, const struct hello *h, uint16_t link_index);
 /* Its sender is still there: it replaces the earlier lives of its node for good. */

@@ -176,7 +176,7 @@ static void hand_over(struct peering *p, struct conn *c)
 		.node = h->node,
 		.status = h->status,
 		.misnamed = h->config.epoch == p->self->config.epoch
-				    ? handshake_misnamed(p->self, h)
+				    ? handshake_misnamed(p->self, &h->config)
 				    : 0,
 		.follows = handshake_follows(h),
 		.serial = ++p->serial[h->node][link],
@@ -266,7 +266,8 @@ static void greet(struct peering *p, struct conn *c, const struct target *t)
 		h.config = (struct membership){0}; /* no link is wanted */
 	/* The first configuration every node has from its own options, which may name the others by
 	 * addresses of their own: there only a move is told. */
-	if (probes || (t->tells && !p->self->moved && p->self->config.epoch == 1))
+	bool is_first = p->self->config.epoch == 1;
+	if (is_first ? (probes || t->tells) && !p->self->moved : probes)
 		h.peer_addr[0] = '\0';
 	exchange_offer(c, &h);
 }

@@ -55,7 +55,7 @@ struct dial {
 	unsigned tries; /* a name may have several addresses: each failure leads to the next */
 	uint64_t inc;   /* DIAL_UP: who is at the other end */
 	/* Another node has answered. It would drop its good link for each new one, so hellos ask
-	 * for no link until the right node answers. */
+	 * for no link until the right node answers. So does the one that tells of a move. */
 	bool probes;
 };
 

@@ -105,6 +105,8 @@ static void target_init(const struct peering *p, struct target *t, const struct 
 	memcpy(t->addr, m->addr, sizeof t->addr);
 	set_hint(p->self, t);
 	t->tells = !to_be_dialled(p->self, m->id);
+	/* In the first configuration only a hello that wants no link tells of a move. */
+	t->dials[0].probes = !t->tells && p->self->moved && p->self->config.epoch == 1;
 	/* It is given time to dial, unless this node could vote by an old configuration meanwhile.
 	 */
 	if (t->tells && !(p->self->from_options && p->self->config.epoch == 1))

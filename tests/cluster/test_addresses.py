@@ -46,8 +46,22 @@ class Addresses(TestCase):
         cluster = self.cluster_of(3)
         self.change_members(cluster)
         self.one_by_one(cluster)
+        self.assert_known(cluster)
+        # Who comes now is told them.
+        four = cluster.add_node(join=cluster[2])
+        self.assertEqual(cluster.set_nodes_at_last((1, 2, 4)), b"OK")
+        cluster.wait_active(nodes=[cluster[1], cluster[2], four])
+        cluster.close()
 
-        def known():
+    def move(self, cluster: Cluster, number: int) -> None:
+        node = cluster[number]
+        node.peer_address = free_address()
+        node.options["masters"] = cluster.masters(node)
+        node.start()
+        cluster.wait_active()
+
+    def assert_known(self, cluster: Cluster) -> None:
+        def known() -> bool:
             for node in cluster.nodes:
                 with node.client() as client:
                     rows = node_rows(client)
@@ -55,10 +69,39 @@ class Addresses(TestCase):
                     return False
             return True
         eventually(known, "all show the new addresses")
-        # Who comes now is told them.
-        four = cluster.add_node(join=cluster[2])
-        self.assertEqual(cluster.set_nodes_at_last((1, 2, 4)), b"OK")
-        cluster.wait_active(nodes=[cluster[1], cluster[2], four])
+
+    def test_the_members_change_while_a_node_moves(self) -> None:
+        """Danger: it takes its old address back with the news, and hands that to nodes that join."""
+        cluster = self.cluster_of(3)
+        four = cluster.add_node()
+        self.assertEqual(cluster.set_nodes_at_last((1, 2, 3), replicas=(4,)), b"OK")
+        cluster.wait_copied(four)
+        self.assertEqual(four.terminate(), 0)
+        cluster.add_node()
+        self.assertEqual(cluster.set_nodes((1, 2, 3), replicas=(4, 5)), b"OK")
+        four.peer_address = free_address()
+        four.start()
+        cluster.wait_copied(four)
+        self.assert_known(cluster)
+        cluster.close()
+
+    def test_the_first_change_follows_a_move_of_the_last_master(self) -> None:
+        """Danger: nobody dials it, so nobody learns its address, and SETNODES stays refused."""
+        cluster = self.cluster_of(3)
+        self.assertEqual(cluster[3].terminate(), 0)
+        self.move(cluster, 3)
+        eventually(lambda: cluster.set_nodes((1, 2)) == b"OK", "a change")
+        cluster.close()
+
+    def test_the_first_change_follows_a_restart_with_old_options(self) -> None:
+        cluster = self.cluster_of(3)
+        cluster[3].options["masters"] = cluster.masters(cluster[3])
+        self.assertEqual(cluster[1].terminate(), 0)
+        self.move(cluster, 1)
+        self.assertEqual(cluster[3].terminate(), 0)
+        cluster[3].start()
+        cluster.wait_active()
+        eventually(lambda: cluster.set_nodes((1, 2)) == b"OK", "a change")
         cluster.close()
 
     def test_beside_a_master_that_cannot_write_them_down(self) -> None:
