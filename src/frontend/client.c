@@ -210,6 +210,13 @@ static bool any_crowded(const struct shard *s, const struct client_conn *conn)
 	return false;
 }
 
+/* Waiters and observers may keep theirs for hours. Half of the rest is in use. */
+static bool calls_are_short(const struct clients *c)
+{
+	uint32_t parked = c->waits + c->observers;
+	return c->calls_used - parked > (c->calls_max - parked) / 2;
+}
+
 /* May the next request be parsed? */
 static enum block why_not(const struct shard *s, const struct client_conn *conn, uint8_t first)
 {
@@ -218,8 +225,7 @@ static enum block why_not(const struct shard *s, const struct client_conn *conn,
 	if (pending_full(conn) || conn->barrier)
 		return BLOCK_CALL;
 	/* Deep pipelines wait for themselves before they use up what all need. */
-	if (conn->unfinished >= FAIR_UNFINISHED &&
-		s->clients->calls_used > s->clients->calls_max / 2)
+	if (conn->unfinished >= FAIR_UNFINISHED && calls_are_short(s->clients))
 		return BLOCK_CALL;
 	/* A plain line begins only when no earlier command and no mail can stop it. */
 	if (first != '*') {

@@ -261,7 +261,7 @@ struct clients {
 	bool drain_again;        /* the last clients_drain() has left connections */
 	struct call **chunks;
 	uint32_t n_chunks, chunks_max, calls_used, calls_max, free_call, next_call;
-	uint32_t observers; /* of the calls */
+	uint32_t observers, waits; /* of the calls; waits with ASYNC or without */
 	struct walkers walkers;
 	uint64_t loop;          /* counts them */
 	uint32_t turn_commands; /* run in this turn; long ones count as several, and so do events */

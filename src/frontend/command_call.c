@@ -138,6 +138,7 @@ void call_free(struct clients *c, struct call *call)
 	call->next_free = c->free_call;
 	c->free_call = call->index;
 	c->calls_used--;
+	c->waits -= call->waits || call->async;
 }
 
 static uint64_t tag_of(const struct shard *s, uint32_t index, uint32_t generation)
@@ -270,6 +271,7 @@ static enum run op_start_async(
 	call->asked_mclk = rq->s->now.mclk;
 	list_move_tail(&conn->in_line, &call->in_conn);
 	conn->lines++;
+	rq->c->waits++;
 	resp_array(rq->out, 2);
 	resp_simple(rq->out, "QUEUED");
 	resp_int(rq->out, (int64_t)async_id(call));
@@ -368,6 +370,7 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 		call->awaited_key = (uint8_t)op->hash;
 		call->asked_mclk = s->now.mclk;
 		conn->waits++;
+		rq->c->waits++;
 	} else if (shard != s->cfg.index) {
 		call->away = true;
 		conn->away++;

@@ -28,6 +28,7 @@ struct call *control_call_new(struct request *rq, enum run *ret_run)
 	call->setnodes = true;
 	call->waits = true;
 	conn->waits++;
+	rq->c->waits++;
 	return call;
 }
 

@@ -225,6 +225,28 @@ static void test_waits_leave_calls_for_others(void **state)
 	c->calls_used = used;
 }
 
+/* Danger: beside a crowd that only waits, a holder renews 64 locks a round trip, and loses the
+ * rest. */
+static void test_waits_do_not_throttle_pipelines(void **state)
+{
+	enum { CALLS = 2000, WAITS = 1100, PIPELINE = 200 };
+	struct wire *crowd = dial_resp3(0), *holder = dial(0);
+	char text[64];
+	w.sh[0].clients->calls_max = CALLS;
+	w.defer = true;
+	for (unsigned i = 0; i < WAITS; i++)
+		say(crowd, with("LOCK $ v 100 WAIT 1000 ASYNC", key_of(0, "k")));
+	for (unsigned i = 0; i < PIPELINE; i++) {
+		(void)snprintf(text, sizeof text, "EXTEND held%u v 100", i);
+		queue(holder, text);
+	}
+	feed(holder);
+	turns(4);
+	assert_int_equal(w.n_ops, WAITS + PIPELINE);
+	hang_up(crowd);
+	assert_int_equal(w.sh[0].clients->waits, 0);
+}
+
 /* The key belongs to another thread: what was granted there is this client's only when the mail has
  * reached him, and is given back when he has gone away before. */
 static void test_grant_on_its_way_is_given_back(void **state)
@@ -297,6 +319,8 @@ int main(void)
 			test_async_ends_with_the_last_command, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(
 			test_waits_leave_calls_for_others, world_setup, world_teardown),
+		cmocka_unit_test_setup_teardown(
+			test_waits_do_not_throttle_pipelines, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(
 			test_grant_on_its_way_is_given_back, world_setup, world_teardown),
 	};
