@@ -350,7 +350,7 @@ static enum run eval(struct request *rq, bool read_only)
 		return run_text(rq, digest, text, read_only);
 	/* EVALSHA may follow. Where there is no room, the client sends EVAL again. */
 	if (script_is_understood(rq->argv[1], &why))
-		(void)script_keep(digest, rq->argv[1]);
+		(void)script_keep(digest, rq->argv[1], false);
 	return run_text(rq, digest, rq->argv[1], read_only);
 }
 
@@ -401,7 +401,7 @@ static enum run load(struct request *rq)
 	if (script_by_digest(digest) < 0 && script_text(digest).p == NULL) {
 		if (!script_is_understood(rq->argv[2], &why))
 			return not_understood(rq, why);
-		if (!script_keep(digest, rq->argv[2])) {
+		if (!script_keep(digest, rq->argv[2], true)) {
 			resp_error(rq->out, "LIMIT too many scripts are kept; use EVAL");
 			return RUN_DONE;
 		}

@@ -180,7 +180,7 @@ static const struct {
 
 /* ---- texts that clients have sent ---- */
 
-enum { KEPT_MAX = 256 };
+enum { KEPT_MAX = 384, KEPT_FOR_LOAD = 128 };
 
 struct kept {
 	_Atomic bool ready; /* the rest is there, and stays as it is */
@@ -202,17 +202,18 @@ static struct bytes kept_find(const uint8_t digest[SHA1_BYTES])
 }
 
 /* Two threads may keep the same text at the same time: it then has two places. */
-bool script_keep(const uint8_t digest[SHA1_BYTES], struct bytes text)
+bool script_keep(const uint8_t digest[SHA1_BYTES], struct bytes text, bool loaded)
 {
+	uint32_t most = loaded ? KEPT_MAX : KEPT_MAX - KEPT_FOR_LOAD;
 	if (script_text(digest).p != NULL)
 		return true;
 	uint32_t at = atomic_load_explicit(&kept_n, memory_order_relaxed);
-	uint8_t *copy = at < KEPT_MAX ? malloc(text.len) : NULL;
+	uint8_t *copy = at < most ? malloc(text.len) : NULL;
 	if (copy == NULL)
 		return false;
 	memcpy(copy, text.p, text.len);
 	do
-		if (at == KEPT_MAX) {
+		if (at >= most) {
 			free(copy);
 			return false;
 		}

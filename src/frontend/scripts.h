@@ -39,7 +39,9 @@ int script_by_digest(const uint8_t digest[SHA1_BYTES]);
 struct bytes script_text(const uint8_t digest[SHA1_BYTES]);
 /* That text looks at the first key only, where the library's own may lock all that it is given. */
 bool script_is_of_one_key(const uint8_t digest[SHA1_BYTES]);
-/* Keep a text for EVALSHA; false: there is no room. */
-bool script_keep(const uint8_t digest[SHA1_BYTES], struct bytes text);
+/* Keep a text for EVALSHA; false: there is no room. Some is left for texts that are @loaded, by
+ * SCRIPT LOAD: their clients may know no EVAL, while a client of EVAL may send another text each
+ * time. */
+bool script_keep(const uint8_t digest[SHA1_BYTES], struct bytes text, bool loaded);
 /* The reply (NULL: null) to an outcome; false: it is an error. */
 bool script_reply(unsigned index, enum outcome outcome, const char **ret);

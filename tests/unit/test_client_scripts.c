@@ -345,27 +345,37 @@ static void test_client_scripts_loaded_on_one_thread_run_on_another(void **state
 	expect(b, ":1\r\n");
 }
 
+static const char *numbered_script(unsigned n)
+{
+	static char text[200];
+	(void)snprintf(text, sizeof text,
+		"if redis.call('get',KEYS[1])==ARGV[1] then return "
+		"redis.call('unlink',KEYS[1]) else return 0 end -- %u",
+		n);
+	return text;
+}
+
+/* Danger: one client sends ever new texts by EVAL, and nobody's SCRIPT LOAD works any more. */
 static void test_client_scripts_kept_texts_are_bounded(void **state)
 {
 	(void)state;
 	struct wire *x = dial(0);
-	char text[200];
 	unsigned loaded = 0;
-	for (unsigned i = 0; i < 300; i++) {
-		(void)snprintf(text, sizeof text,
-			"if redis.call('get',KEYS[1])==ARGV[1] then return "
-			"redis.call('unlink',KEYS[1]) else return 0 end -- %u",
-			i);
-		const char *const words[] = {"SCRIPT", "LOAD", text};
+	answer(OP_RELEASE, OUT_OK);
+	for (unsigned i = 0; i < 400; i++) {
+		eval(x, numbered_script(i));
+		expect(x, ":1\r\n");
+	}
+	for (unsigned i = 400; i < 600; i++) {
+		const char *const words[] = {"SCRIPT", "LOAD", numbered_script(i)};
 		run_words(x, 3, words);
 		loaded += x->link.out.data[0] == '$';
 		if (x->link.out.data[0] != '$')
 			expect_start(x, "-LIMIT too many scripts are kept");
 		forget(x);
 	}
-	assert_in_range(loaded, 200, 256);
-	answer(OP_RELEASE, OUT_OK);
-	eval(x, text);
+	assert_int_equal(loaded, 128);
+	eval(x, numbered_script(599));
 	expect(x, ":1\r\n");
 }
 
