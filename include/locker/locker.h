@@ -125,6 +125,11 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * repeated. When the node does not answer, has no quorum or no copy, all that goes on at the next
  * node, and stays there.
  *
+ * A client's own work can cost it its locks. Its EXTEND and RELEASE commands share the connection
+ * that keeps locks, so extensions wait behind a backlog of them. A backlog of any commands as long
+ * as the call timeout makes it change nodes again and again. Give such bulk work another client.
+ * And leave the process some descriptors: that connection is dialled at the first extension.
+ *
  * Where somebody waits for long, the node is asked now and then whether it is alive, so that one
  * that stands still is left within one and a half answer timeouts. One that has lost its links to
  * the masters is left as soon after it has noticed that, if another node has a quorum. A node of

@@ -545,11 +545,12 @@ void conn_dial_anew(struct conn *conn)
 		retire(conn);
 }
 
-/* Those who wait stay on their connections. Observers would keep theirs for good, and a program
- * that talks for itself may count on its own. */
+/* Those who wait stay on their connections. One of LANE_LINE may be the last that extensions can
+ * borrow, observers would keep theirs for good, and a program that talks for itself may count on
+ * its own. */
 static bool is_quick_to_move(enum lane lane)
 {
-	return lane_is_direct(lane) || lane == LANE_WAIT || lane == LANE_LINE;
+	return lane_is_direct(lane) || lane == LANE_WAIT;
 }
 
 void conn_leave_node(const struct conn *conn)

@@ -168,31 +168,21 @@ static void test_a_long_wait_keeps_its_connection_until_it_ends(void **state)
 /* Danger: long after the client has left a node that hangs, its next wait loses seconds there. */
 static void test_waits_leave_a_node_with_the_other_commands(void **state)
 {
-	static struct heard heard;
-	struct locker_command command = {.key = locker_text("k"),
-		.value = locker_text("v"),
-		.ttl_ms = 900,
-		.wait_ms = 60000};
-	const enum locker_verb waits[] = {LOCKER_WAITFOR, LOCKER_LOCK};
+	struct heard heard = {0};
+	const struct locker_command read = {.verb = LOCKER_READ, .key = locker_text("k")};
+	const struct locker_command wait = {
+		.verb = LOCKER_WAITFOR, .key = read.key, .wait_ms = 900};
 
-	for (size_t node = 0; node < 2; node++) {
-		for (size_t i = 0; i < 2; i++) {
-			command.verb = waits[i];
-			heard.calls = 0;
-			assert_int_equal(
-				locker_submit(world.client, &command, heard_fn, &heard), LOCKER_OK);
-			world_answer(&world, world_expect_start(&world, node, ""),
-				i == 0 ? "_\r\n" : QUEUED("1") PUSH("1", GRANT("7", "899")));
-			(void)world_await(&world, &heard);
-		}
-		command.verb = LOCKER_READ;
-		assert_int_equal(
-			locker_submit(world.client, &command, heard_fn, &heard), LOCKER_OK);
-		(void)world_expect(&world, node, "READ k");
-		world_pass(&world, 3001);
-		world_answer(&world, world_expect(&world, 1 - node, "READ k"), "_\r\n");
-		world_settle(&world);
-	}
+	world_answer(&world, wait_for_key(&heard), "_\r\n");
+	assert_int_equal(locker_submit(world.client, &read, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect(&world, 0, "READ k");
+	world_pass(&world, 3001);
+	world_answer(&world, world_expect(&world, 1, "READ k"), "_\r\n");
+	world_settle(&world);
+	heard.calls = 0;
+	assert_int_equal(locker_submit(world.client, &wait, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect(&world, 1, "WAITFOR k 900"), "_\r\n");
+	assert_int_equal(world_await(&world, &heard), LOCKER_NONE);
 }
 
 /* Danger: each extension and each callback walks the connections of all waits. */
