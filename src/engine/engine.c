@@ -140,6 +140,8 @@ struct engine *engine_init(
 	uint64_t bytes_mine = cfg->max_bytes != 0 ? cfg->max_bytes : UINT64_MAX;
 	e->table.budgets.bytes = (struct budget_part){
 		.of = cfg->byte_budget, .mine = cfg->byte_budget != NULL ? 0 : bytes_mine};
+	e->table.budgets.gross_bytes = (struct budget_part){.of = cfg->gross_byte_budget,
+		.mine = cfg->gross_byte_budget != NULL ? 0 : bytes_mine};
 	map_init(
 		&e->table.names, base + l.names, cfg->max_leases + NAMES_IDLE_MAX, 1, name_hash, e);
 	wheel_init(&e->table.wheel, e->table.arena.base, ARENA_UNIT, offsetof(struct lease, wheel),
@@ -593,7 +595,8 @@ const struct engine_stats *engine_counters(const struct engine *e)
 void engine_trim_budgets(struct engine *e)
 {
 	budget_trim(&e->table.budgets.leases, e->table.leases.count);
-	budget_trim(&e->table.budgets.bytes, table_bytes(e));
+	budget_trim(&e->table.budgets.bytes, table_net_bytes(e));
+	budget_trim(&e->table.budgets.gross_bytes, table_bytes(e));
 }
 
 void engine_stats(const struct engine *e, struct engine_stats *ret)

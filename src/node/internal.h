@@ -157,7 +157,7 @@ struct node {
 	struct mailbox *mail; /* the control thread's */
 	int wake_fds[THREADS_MAX + 1];
 	_Atomic uint32_t n_clients; /* counted by the shards */
-	struct budget lease_budget, byte_budget;
+	struct budget lease_budget, byte_budget, gross_byte_budget;
 	struct limit_watch limits[LIMITS]; /* limits.c */
 	struct tls_ports tls_ports;
 	struct tls_counts tls_counts;

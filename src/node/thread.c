@@ -95,7 +95,7 @@ static struct shard_config shard_config_of(struct shard_thread *t)
 {
 	struct node *n = t->node;
 	unsigned index = t->index;
-	bool alone = n->cfg.threads == 1;
+	bool alone = n->cfg.threads == 1, shares_bytes = !alone && n->cfg.max_memory != 0;
 	const struct config *c = &n->cfg;
 	const struct membership *m = &n->self.config;
 	struct shard_config s = {
@@ -119,7 +119,8 @@ static struct shard_config shard_config_of(struct shard_thread *t)
 				.max_leases = share_of_keys(c->max_leases, c->threads),
 				.max_bytes = c->max_memory,
 				.lease_budget = alone ? NULL : &n->lease_budget,
-				.byte_budget = alone || c->max_memory == 0 ? NULL : &n->byte_budget,
+				.byte_budget = shares_bytes ? &n->byte_budget : NULL,
+				.gross_byte_budget = shares_bytes ? &n->gross_byte_budget : NULL,
 				.max_ops = MAX_OPS,
 				.max_waiters_per_key = MAX_WAITERS_PER_KEY,
 				.cid = hash_mix(n->cid, index + 1),
@@ -333,6 +334,7 @@ static void fill_budgets(struct node *n, unsigned parts)
 {
 	n->lease_budget = (struct budget){.left = n->cfg.max_leases, .parts = parts};
 	n->byte_budget = (struct budget){.left = n->cfg.max_memory, .parts = parts};
+	n->gross_byte_budget = (struct budget){.left = n->cfg.max_memory, .parts = n->cfg.threads};
 }
 
 /* What was held in all fits again, if no shard reserves more than it has back. */

@@ -1,5 +1,6 @@
 /* The table of a master is full. Danger: it stays so with what nobody needs. */
 #include "cluster_fixture.h"
+#include "engine/table/table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -203,6 +204,50 @@ static void longer_value_in_the_same_room_is_written(void **state)
 	fixture_free(f);
 }
 
+/* Danger: updates use up the room that the index needs when the master takes its locks back. */
+static void grown_locks_leave_room_for_the_index(void **state)
+{
+	(void)state;
+	static char value[200];
+	struct fixture *f = fixture_new(1, little_memory);
+	memset(value, 'v', sizeof value - 1);
+	unsigned n = fill_and_write(f), grown = 0;
+	for (unsigned i = 0; i < n / 2; i++)
+		assert_int_equal(await(f, fixture_release(f, 1, numbered("k", i), "8")), OUT_OK);
+	while (await(f, fixture_update(f, 1, numbered("k", n / 2 + grown), "8", value)) == OUT_OK)
+		grown++;
+	assert_in_range(grown, 1, n / 2 - 1);
+	assert_true(
+		table_net_bytes(f->node[1].engine) + MAP_GROWTH_BYTES <= f->node[1].cfg.max_bytes);
+	fixture_free(f);
+}
+
+static struct budget net_budget, gross_budget;
+
+static void one_of_two_threads(struct engine_config *cfg)
+{
+	little_memory(cfg);
+	net_budget = (struct budget){.left = cfg->max_bytes, .parts = 2};
+	gross_budget = (struct budget){.left = cfg->max_bytes, .parts = 2};
+	cfg->byte_budget = &net_budget;
+	cfg->gross_byte_budget = &gross_budget;
+}
+
+/* Danger: after a restart the side records of one thread take what another needs for its locks. */
+static void side_records_leave_other_threads_their_room(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(1, one_of_two_threads);
+	uint64_t all = f->node[1].cfg.max_bytes;
+	unsigned n = fill_and_write(f);
+	for (unsigned i = 0; i < n / 2; i++)
+		assert_int_equal(await(f, fixture_release(f, 1, numbered("k", i), "8")), OUT_OK);
+	engine_trim_budgets(f->node[1].engine);
+	assert_true(gross_budget.left < all / 10);
+	assert_true(net_budget.left > all / 3);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -213,6 +258,8 @@ int main(void)
 		cmocka_unit_test(long_waits_leave_room_for_locks),
 		cmocka_unit_test(written_locks_fit_again_after_a_restart),
 		cmocka_unit_test(longer_value_in_the_same_room_is_written),
+		cmocka_unit_test(grown_locks_leave_room_for_the_index),
+		cmocka_unit_test(side_records_leave_other_threads_their_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,7 +20,10 @@ struct budget_part {
 
 /* Of one engine. */
 struct budgets {
-	struct budget_part leases, bytes;
+	struct budget_part leases;
+	/* Both share out max_bytes. All entries need the first, which leaves out side records. New
+	 * locks also need the second, which counts them. */
+	struct budget_part bytes, gross_bytes;
 };
 
 /* Reserve up to @used in all. False: there is not enough left. */

@@ -35,7 +35,7 @@ struct engine_config {
 	uint64_t max_bytes;  /* likewise, that they take with their index; 0: any */
 	/* What all shards of the node may have together, instead of these two; NULL: nothing
 	 * shared. */
-	struct budget *lease_budget, *byte_budget;
+	struct budget *lease_budget, *byte_budget, *gross_byte_budget;
 	uint32_t max_ops; /* operations and waiters in flight in this shard */
 	uint32_t max_waiters_per_key;
 	uint32_t tomb_buckets; /* for the freed keys of a slot; 0: as many as suit */

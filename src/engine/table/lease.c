@@ -2,8 +2,6 @@
 
 #include "engine/table/table.h"
 
-enum { SIDE_BLOCK_BYTES = (sizeof(struct side) + ARENA_UNIT - 1) / ARENA_UNIT * ARENA_UNIT };
-
 static size_t block_bytes(const struct lease *l)
 {
 	return sizeof *l + l->key_bytes + l->value_bytes;
@@ -107,8 +105,10 @@ void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear
  * back what it had before a restart. */
 static bool bytes_fit(struct engine *e, size_t more, bool held)
 {
-	uint64_t spared = held ? e->table.n_sides * SIDE_BLOCK_BYTES : 0;
-	if (budget_fits(&e->table.budgets.bytes, table_bytes(e) - spared + more))
+	struct budgets *b = &e->table.budgets;
+	more += MAP_GROWTH_BYTES; /* the index may grow by a segment, now or after a restart */
+	if ((held || budget_fits(&b->gross_bytes, table_bytes(e) + more)) &&
+		budget_fits(&b->bytes, table_net_bytes(e) + more))
 		return true;
 	e->stats.memory_full++;
 	return false;
@@ -118,7 +118,8 @@ bool lease_has_room(const struct engine *e, size_t data_bytes)
 {
 	size_t more = MAP_GROWTH_BYTES + sizeof(struct lease) + data_bytes;
 	return e->table.leases.count < e->table.budgets.leases.mine &&
-	       table_bytes(e) + more <= e->table.budgets.bytes.mine;
+	       table_bytes(e) + more <= e->table.budgets.gross_bytes.mine &&
+	       table_net_bytes(e) + more <= e->table.budgets.bytes.mine;
 }
 
 /* Room for an entry of this key, in the table already; 0: none. */
@@ -129,7 +130,7 @@ static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes, 
 		e->stats.leases_full++;
 		return 0;
 	}
-	if (!bytes_fit(e, MAP_GROWTH_BYTES + bytes, held)) /* the index may grow by a segment */
+	if (!bytes_fit(e, bytes, held))
 		return 0;
 	uint32_t ref = arena_alloc(&e->table.arena, bytes);
 	if (ref == 0) {

@@ -11,6 +11,13 @@ static inline uint64_t table_bytes(const struct engine *e)
 	       e->ops.waiting_bytes;
 }
 
+/* The same without side records. */
+static inline uint64_t table_net_bytes(const struct engine *e)
+{
+	uint64_t units = (sizeof(struct side) + ARENA_UNIT - 1) / ARENA_UNIT;
+	return table_bytes(e) - e->table.n_sides * units * ARENA_UNIT;
+}
+
 /* ---- lease.c ---- */
 map_hash_fn lease_hash;
 /* Reference of the key's entry, or 0. An entry that is over is removed. */
