@@ -120,8 +120,11 @@ bool peering_link_down(struct peering *p, const struct mail_link *link)
 	t->plain = false; /* it may be another release by now */
 	t->behind = false;
 	struct dial *d = &t->dials[link->link_index];
-	if (d->state == DIAL_UP && d->inc == link->peer_inc)
-		target_dial_later(p, d);
+	if (d->state != DIAL_UP || d->inc != link->peer_inc)
+		return true;
+	if (link->link_index == 0)
+		target_tell_move(p, t); /* it may start again with its old options */
+	target_dial_later(p, d);
 	return true;
 }
 

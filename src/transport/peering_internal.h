@@ -139,6 +139,8 @@ bool target_dialable(const struct peering *p, const struct target *t, unsigned l
 const char *target_address(const struct target *t);
 /* Try again in about the back-off, spread over its upper half so that nodes do not meet in step. */
 void target_dial_later(struct peering *p, struct dial *d);
+/* If this node has moved and the target would not learn of it, its next dial says so. */
+void target_tell_move(const struct peering *p, struct target *t);
 void target_try_other(struct target *t);
 void target_forget_name(struct target *t);
 /* A dial has come to nothing: the next one goes to the next address. */

@@ -98,6 +98,12 @@ static void set_hint(const struct identity *self, struct target *t)
 	memcpy(t->hint, hint, sizeof hint);
 }
 
+void target_tell_move(const struct peering *p, struct target *t)
+{
+	/* In the first configuration only a hello that wants no link tells of it. */
+	t->dials[0].probes |= !t->tells && p->self->moved && p->self->config.epoch == 1;
+}
+
 /* Links to it may be up already: it dialled us, or was one of the targets before. */
 static void target_init(const struct peering *p, struct target *t, const struct member *m)
 {
@@ -105,8 +111,7 @@ static void target_init(const struct peering *p, struct target *t, const struct 
 	memcpy(t->addr, m->addr, sizeof t->addr);
 	set_hint(p->self, t);
 	t->tells = !to_be_dialled(p->self, m->id);
-	/* In the first configuration only a hello that wants no link tells of a move. */
-	t->dials[0].probes = !t->tells && p->self->moved && p->self->config.epoch == 1;
+	target_tell_move(p, t);
 	/* It is given time to dial, unless this node could vote by an old configuration meanwhile.
 	 */
 	if (t->tells && !(p->self->from_options && p->self->config.epoch == 1))

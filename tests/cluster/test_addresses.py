@@ -93,6 +93,18 @@ class Addresses(TestCase):
         eventually(lambda: cluster.set_nodes((1, 2)) == b"OK", "a change")
         cluster.close()
 
+    def test_the_last_master_tells_of_its_move_again(self) -> None:
+        """Danger: a peer starts again with its old options, and SETNODES stays refused."""
+        cluster = self.cluster_of(3)
+        cluster[1].options["masters"] = cluster.masters(cluster[1])
+        self.assertEqual(cluster[3].terminate(), 0)
+        self.move(cluster, 3)
+        self.assertEqual(cluster[1].terminate(), 0)
+        cluster[1].start()
+        cluster.wait_active()
+        eventually(lambda: cluster.set_nodes((1, 2)) == b"OK", "a change")
+        cluster.close()
+
     def test_the_first_change_follows_a_restart_with_old_options(self) -> None:
         cluster = self.cluster_of(3)
         cluster[3].options["masters"] = cluster.masters(cluster[3])
