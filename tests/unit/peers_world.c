@@ -32,7 +32,8 @@ void engine_step(
 		e->msgs++;
 		e->last = ev->msgs.v->msg;
 		e->last_from = ev->msgs.from;
-		memcpy(e->last_key, e->last.key.p, e->last.key.len);
+		if (e->last.key.len > 0)
+			memcpy(e->last_key, e->last.key.p, e->last.key.len);
 		e->last_key[e->last.key.len] = '\0';
 	} else if (ev->type != EV_TICK) {
 		assert_true(e->seen_n < SEEN_MAX);
