@@ -1,6 +1,7 @@
 /* How long does one client of liblocker stand still beside its own crowds? It extends no lock
  * meanwhile. Prints Markdown.
  * usage: client-stalls NODES [TIMES]      for nodes that run already; TIMES as many (default 1) */
+#include <arpa/inet.h>
 #include <locker/locker.h>
 #include <poll.h>
 #include <pthread.h>
@@ -9,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { WAITS = 200, READS = 20000, OBSERVERS = 2000, WRITE_MS = 3000, TIMES_MAX = 40 };
 
@@ -88,6 +90,52 @@ static void read_beside_waits(unsigned waits, unsigned reads)
 	must(locker_client_free(client));
 }
 
+/* Plays a node that greets, and then hangs. Its connections stay open until the program ends. */
+static void *greet_only(void *listener)
+{
+	static const char hello[] = "%1\r\n$6\r\nserver\r\n$6\r\nlocker\r\n";
+
+	for (int fd; (fd = accept(*(int *)listener, NULL, NULL)) >= 0;)
+		(void)!write(fd, hello, sizeof hello - 1);
+	return NULL;
+}
+
+/* Returns its port. */
+static unsigned start_hung_node(void)
+{
+	static int listener;
+	struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t bytes = sizeof at;
+	pthread_t greeter;
+
+	listener = socket(AF_INET, SOCK_STREAM, 0);
+	if (bind(listener, (struct sockaddr *)&at, bytes) < 0 || listen(listener, SOMAXCONN) < 0 ||
+		getsockname(listener, (struct sockaddr *)&at, &bytes) < 0 ||
+		pthread_create(&greeter, NULL, greet_only, &listener) != 0)
+		must(LOCKER_MEMORY);
+	return ntohs(at.sin_port);
+}
+
+static void leave_hung_node(unsigned waits)
+{
+	const struct locker_command command = {
+		.verb = LOCKER_WAITFOR, .key = locker_text("stalls:free"), .wait_ms = 500};
+	char all[1024];
+
+	(void)snprintf(all, sizeof all, "127.0.0.1:%u,%s", start_hung_node(), nodes);
+	must(locker_client_new(
+		&(struct locker_client_options){.nodes = all, .own_loop = true}, &client));
+	replies = 0;
+	for (unsigned i = 0; i < waits; i++)
+		must(locker_submit(client, &command, count, NULL));
+	settle();
+	while (replies < waits)
+		turn();
+	printf("| %u WAITFOR leave a node that hangs: the longest turn | %.0f ms |\n", waits,
+		longest_ms);
+	must(locker_client_free(client));
+}
+
 static void *write_on(void *unused)
 {
 	struct locker_command command = {
@@ -153,5 +201,6 @@ int main(int argc, char **argv)
 	read_beside_waits(0, READS * (unsigned)times);
 	read_beside_waits(WAITS * (unsigned)times, READS * (unsigned)times);
 	observe_busy_key(OBSERVERS * (unsigned)times);
+	leave_hung_node(WAITS * (unsigned)times);
 	return 0;
 }

@@ -194,6 +194,8 @@ static void take(struct request *r, struct list *to)
 {
 	r->unsure |= r->on_wire;
 	r->losses += r->on_wire;
+	if (r->stands)
+		r->refusals = 0; /* those that were full before may have room by now */
 	r->moved |= r->on_wire;
 	/* Only a failure of the ordinary connection takes extensions away from a node that hangs.
 	 */
@@ -563,7 +565,8 @@ void conn_leave_node(const struct conn *conn)
 		struct conn *other = container_of(l, struct conn, link);
 		bool leaves = other->lane == LANE_APART || other->lane == LANE_REPEAT ||
 			      (other->state == CONN_READY && is_quick_to_move(other->lane));
-		if (leaves && conn_is_at(other, &c->nodes[conn->node], &conn->peer))
+		if (leaves && !other->retired &&
+			conn_is_at(other, &c->nodes[conn->node], &conn->peer))
 			retire(other);
 	}
 }

@@ -90,6 +90,19 @@ static void test_lines_share_a_connection(void **state)
 	world_expect(&world, 1, "LOCK k e 1000 WAIT 9000 ASYNC");
 }
 
+/* Danger: refusals of an hour ago count, and the wait ends though the next node has room. */
+static void test_lines_that_have_stood_ask_all_nodes_anew(void **state)
+{
+	locker_lock_free(lock);
+	make_lock("");
+	world_answer(&world, stand(), "-LIMIT x\r\n");
+	world_answer(&world, world_expect_start(&world, 1, "LOCK k "), QUEUED("1"));
+	world_settle(&world);
+	fake_hang_up(&world.nodes[1]);
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k "), "-LIMIT x\r\n");
+	(void)world_expect_start(&world, 1, "LOCK k ");
+}
+
 static void assert_all_move(const char *options)
 {
 	queue_all(1, options);
@@ -394,6 +407,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_lines_share_a_connection),
 		TEST(test_lines_of_a_dead_node_go_on_elsewhere),
+		TEST(test_lines_that_have_stood_ask_all_nodes_anew),
 		TEST(test_lines_of_a_node_that_stands_still_go_on_elsewhere),
 		TEST(test_lines_of_a_node_that_is_cut_off_go_on_elsewhere),
 		TEST(test_lines_of_a_node_that_stops_outlast_the_trouble),
