@@ -316,6 +316,21 @@ static void hedge_done(
 	request_finish(c, r, &copy);
 }
 
+/* An old copy may keep a connection open to the node that @slow leads to by now. A newer one is
+ * there because no other node was to be had, and another dial would end there, too. */
+static void retire_hedges_beside(const struct conn *slow)
+{
+	const struct list *all = &slow->client->conns;
+
+	for (struct list *l = all->next; l != all; l = l->next) {
+		struct conn *conn = container_of(l, struct conn, link);
+		if (lane_is_single(conn->lane))
+			break;
+		conn->retired |= conn->lane == LANE_HEDGE && conn->node == slow->node &&
+				 conn->number < slow->number;
+	}
+}
+
 bool request_hedge(struct locker_client *c, struct request *r)
 {
 	struct request like = {.command = r->command,
@@ -330,6 +345,7 @@ bool request_hedge(struct locker_client *c, struct request *r)
 		return r->hedge != NULL;
 	if (c->preferred == r->conn->node)
 		c->preferred = (c->preferred + 1) % c->n_nodes;
+	retire_hedges_beside(r->conn);
 	r->hedge = submit(c, &like);
 	r->unsure |= r->hedge != NULL;
 	return r->hedge != NULL;
@@ -373,15 +389,10 @@ static bool has_key(const struct list *requests, struct locker_bytes key)
 	return false;
 }
 
-static bool hedge_is_under_way(const struct locker_client *c, struct locker_bytes key)
+static bool carries_hedge(const struct conn *conn, struct locker_bytes key)
 {
-	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
-		struct conn *conn = container_of(l, struct conn, link);
-		if (conn->lane == LANE_HEDGE && conn->state == CONN_READY &&
-			(has_key(&conn->sent, key) || has_key(&conn->queued, key)))
-			return true;
-	}
-	return false;
+	return conn->lane == LANE_HEDGE && conn->state == CONN_READY &&
+	       (has_key(&conn->sent, key) || has_key(&conn->queued, key));
 }
 
 void request_shorten(struct locker_client *c, const struct locker_command *of, int64_t lease_end_ns,
@@ -396,8 +407,11 @@ void request_shorten(struct locker_client *c, const struct locker_command *of, i
 	/* The copy of an extension may be under way, and make the lease long again. */
 	like.is_hedge = true;
 	like.answer_ns = c->answer_ns; /* as that copy has */
-	if (hedge_is_under_way(c, of->key))
-		submit_in_background(c, like);
+	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
+		like.conn = container_of(l, struct conn, link);
+		if (carries_hedge(like.conn, of->key))
+			submit_in_background(c, like);
+	}
 }
 
 void request_to_background(struct locker_client *c, struct request *r)

@@ -145,6 +145,20 @@ static void later_answers_of_the_second_node_do_not_blame_it(void **state)
 	locker_lock_free(other);
 }
 
+/* Danger: an old copy keeps its connection open, and so the next copy goes to the node that hangs
+ * with the extension itself. */
+static void copy_does_not_go_to_the_node_of_its_extension(void **state)
+{
+	answer(extend_at_both_nodes().first, granted);
+	fake_hang_up(&world.nodes[0]);
+	world_settle(&world);
+	assert_int_equal(locker_extend_async(lock, TTL_MS, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 1, "EXTEND k");
+	pass(TTL_MS / 2);
+	answer(world_expect_start(&world, 0, "EXTEND k"), granted);
+	assert_int_equal(locker_lock_remaining_ms(lock), 2999);
+}
+
 static void refusal_of_the_second_node_leaves_the_first_its_time(void **state)
 {
 	struct both asked = extend_at_both_nodes();
@@ -600,6 +614,7 @@ int main(void)
 		TEST(extension_by_hand_leaves_a_hung_node_within_the_lease),
 		TEST(slow_answer_still_counts_after_the_next_node_was_asked),
 		TEST(client_moves_to_the_node_that_has_answered_first),
+		TEST(copy_does_not_go_to_the_node_of_its_extension),
 		TEST(refusal_of_the_second_node_leaves_the_first_its_time),
 		TEST(refusal_of_the_first_node_does_not_speak_for_the_second),
 		TEST(freed_lock_is_released_when_the_second_node_answers),
