@@ -15,6 +15,9 @@ struct encryption {
 	char *paths[FILES];  /* NULL: none */
 	bool is_pipe[FILES]; /* read once: a second open may wait for ever */
 	struct stat seen[FILES];
+	struct stat
+		refused[FILES]; /* were no good. Tried again each second: they may become valid */
+	time_t refused_s;
 	char *server_name;
 	bool insecure;
 	struct tls_context *context; /* NULL: never could it be made */
@@ -92,6 +95,14 @@ static bool is_good_now(const struct tls_context *context)
 	return d.from <= now_s && now_s < d.until;
 }
 
+static bool is_refused(const struct encryption *e, const struct stat now[FILES])
+{
+	for (size_t i = 0; i < FILES; i++)
+		if (!e->is_pipe[i] && !is_same(&now[i], &e->refused[i]))
+			return false;
+	return e->context && e->refused_s == time(NULL);
+}
+
 const char *encryption_prepare(struct encryption *e)
 {
 	struct stat now[FILES] = {0};
@@ -106,7 +117,7 @@ const char *encryption_prepare(struct encryption *e)
 			e->is_pipe[i] = S_ISFIFO(now[i].st_mode) || S_ISCHR(now[i].st_mode);
 		changed |= !e->is_pipe[i] && !is_same(&now[i], &e->seen[i]);
 	}
-	if (!changed)
+	if (!changed || is_refused(e, now))
 		return NULL;
 	if (!e->context && e->is_pipe[KEY] && now[KEY].st_dev == now[CERT].st_dev &&
 		now[KEY].st_ino == now[CERT].st_ino) {
@@ -122,10 +133,12 @@ const char *encryption_prepare(struct encryption *e)
 		.believed = e->is_pipe[CACERT] ? e->context : NULL};
 	struct tls_context *made = tls_client_new(&files, e->why);
 	/* A certificate and its key come one after the other: what was good goes on until then. */
-	if (!made)
-		return e->context ? NULL : e->why;
-	if (e->context && is_good_now(e->context) && !is_good_now(made)) {
+	if (!made && !e->context)
+		return e->why;
+	if (!made || (e->context && is_good_now(e->context) && !is_good_now(made))) {
 		tls_context_unref(made);
+		memcpy(e->refused, now, sizeof now);
+		e->refused_s = time(NULL);
 		return NULL;
 	}
 	if (e->context)

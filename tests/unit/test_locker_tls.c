@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/inotify.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -440,6 +441,28 @@ static void test_tls_files_change(void **state)
 	assert_int_equal(unlink(ca), 0);
 }
 
+/* Danger: when a node fails, hundreds of dials each read the half-written files, and no lock is
+ * extended meanwhile. */
+static void test_tls_bad_files_are_not_read_for_each_dial(void **state)
+{
+	enum { DIALS = 50 };
+	char events[2 * DIALS][sizeof(struct inotify_event)];
+	char ca[] = "/tmp/locker-tls-XXXXXX";
+	int watcher = inotify_init1(IN_NONBLOCK);
+
+	close(mkstemp(ca));
+	copy_file(path("ca.crt"), ca);
+	secure((struct locker_security){.cacert = ca});
+	expect_service(0);
+	copy_file("/dev/null", ca);
+	assert_true(inotify_add_watch(watcher, ca, IN_OPEN | IN_CLOSE) >= 0);
+	for (int i = 0; i < DIALS; i++)
+		assert_null(encryption_prepare(world.client->encryption));
+	assert_in_range((size_t)read(watcher, events, sizeof events) / sizeof *events, 1, DIALS);
+	close(watcher);
+	assert_int_equal(unlink(ca), 0);
+}
+
 static void test_tls_refuses_what_makes_no_sense(void **state)
 {
 	static const struct locker_security bad[] = {
@@ -503,6 +526,7 @@ int main(void)
 		TEST(test_tls_writes_are_repeated),
 		TEST(test_tls_direct_connections),
 		TEST(test_tls_files_change),
+		TEST(test_tls_bad_files_are_not_read_for_each_dial),
 		TEST(test_tls_refuses_what_makes_no_sense),
 		TEST(test_tls_struct_is_as_before),
 	};
