@@ -353,7 +353,8 @@ LOCKER_API enum locker_outcome locker_ask_async(struct locker_client *client,
 
 /* ---- The caller's loop (own_loop) ----
  * Wait until the descriptor is readable or the time is over, then call locker_process(), and ask
- * for the time anew. What another call makes due before that time makes the descriptor readable. */
+ * for the time anew. What another call makes due before that time makes the descriptor readable.
+ * Watch it level-triggered: a turn may leave input for the next one. */
 
 /* One descriptor for the client's whole life; it belongs to the client. */
 LOCKER_API int locker_fd(struct locker_client *client);
@@ -529,7 +530,8 @@ enum locker_election_event {
 	LOCKER_LEADER_CHANGED, /* see locker_election_leader() */
 };
 
-/* @reason is that of LOCKER_AT_RISK and LOCKER_GONE, else LOCKER_OK. */
+/* @reason is that of LOCKER_AT_RISK and LOCKER_GONE, else LOCKER_OK. LOCKER_DEPOSED overtakes the
+ * waiting callbacks of others, but not its own LOCKER_ELECTED. */
 typedef void (*locker_election_fn)(void *context, struct locker_election *election,
 	enum locker_election_event event, enum locker_outcome reason);
 

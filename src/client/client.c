@@ -92,6 +92,12 @@ void client_callback_once(struct locker_client *c, struct callback *cb)
 		client_callback(c, cb);
 }
 
+void client_callback_first(struct locker_client *c, struct callback *cb)
+{
+	list_remove(&cb->link);
+	list_add_tail(c->calling ? c->batch.next : c->callbacks.next, &cb->link);
+}
+
 void client_wait_callback(struct locker_client *c, struct callback *cb)
 {
 	while (c->called == cb && !client_in_callback(c))
@@ -121,12 +127,11 @@ static void put_first(struct list *to, struct list *from)
 static void run_callbacks(struct locker_client *c)
 {
 	int64_t end_ns = c->now_ns + SLICE_MS * NS_PER_MS;
-	struct list batch;
 
-	list_init(&batch);
-	put_first(&batch, &c->callbacks);
-	while (!list_empty(&batch) && c->now_ns < end_ns) {
-		struct callback *cb = container_of(batch.next, struct callback, link);
+	list_init(&c->batch);
+	put_first(&c->batch, &c->callbacks);
+	while (!list_empty(&c->batch) && c->now_ns < end_ns) {
+		struct callback *cb = container_of(c->batch.next, struct callback, link);
 
 		list_remove(&cb->link);
 		c->calling = true;
@@ -139,7 +144,7 @@ static void run_callbacks(struct locker_client *c)
 		c->called = NULL;
 		pthread_cond_broadcast(&c->changed);
 	}
-	put_first(&c->callbacks, &batch);
+	put_first(&c->callbacks, &c->batch);
 }
 
 /* ---- driving ---- */

@@ -32,6 +32,16 @@ struct locker_election {
 
 /* ---- events ---- */
 
+/* DEPOSED goes before the ELECTED of another candidate of this client, whose grant may have been
+ * read first. */
+static void queue_events(struct locker_election *e)
+{
+	if (e->pending & 1U << LOCKER_DEPOSED)
+		client_callback_first(e->client, &e->events);
+	else
+		client_callback_once(e->client, &e->events);
+}
+
 static void run_events(struct callback *self)
 {
 	struct locker_election *e = container_of(self, struct locker_election, events);
@@ -46,7 +56,7 @@ static void run_events(struct callback *self)
 		event == LOCKER_LEAD_AT_RISK || event == LOCKER_DEPOSED ? e->reason : LOCKER_OK;
 	list_remove(&e->events.link); /* another thread may have told one since its turn */
 	if (e->pending)
-		client_callback(e->client, &e->events);
+		queue_events(e);
 	client_unlock(e->client);
 	/* Between its turn and this it may have been taken back. */
 	if (pending)
@@ -56,10 +66,7 @@ static void run_events(struct callback *self)
 static void tell(struct locker_election *e, enum locker_election_event event)
 {
 	e->pending |= 1U << event;
-	/* ELECTED must not overtake the DEPOSED of another candidate of this client. */
-	if (event != LOCKER_LEADER_CHANGED)
-		list_remove(&e->events.link);
-	client_callback_once(e->client, &e->events);
+	queue_events(e);
 }
 
 /* What the caller knows by himself, or does not want to know any more. */

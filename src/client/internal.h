@@ -117,6 +117,7 @@ struct locker_client {
 	uint64_t conns_begun;
 	struct conn *dead;
 	struct list callbacks;
+	struct list batch; /* while calling: the callbacks that are left of this turn */
 	size_t owned;      /* locks, elections and observers */
 	size_t background; /* requests that give back what nobody wants any more */
 	bool given_back;   /* all of that, or nobody waits for it longer */
@@ -141,6 +142,8 @@ void client_callback(struct locker_client *c, struct callback *cb);
 /* The same for news that may come all the time. If @cb waits already it keeps its place: at the end
  * it might never have its turn. */
 void client_callback_once(struct locker_client *c, struct callback *cb);
+/* The same for news that others must not overtake: @cb runs next. */
+void client_callback_first(struct locker_client *c, struct callback *cb);
 /* @cb will not run, and does not run any more, but for a caller that is inside it. */
 void client_wait_callback(struct locker_client *c, struct callback *cb);
 bool client_in_callback(const struct locker_client *c);

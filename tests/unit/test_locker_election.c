@@ -13,7 +13,7 @@ static struct locker_election *election;
 static struct {
 	unsigned n[4];
 	enum locker_outcome reason;
-	bool campaign_again;
+	bool campaign_again, two_led;
 } told;
 
 static void event_fn(void *context, struct locker_election *e, enum locker_election_event event,
@@ -129,6 +129,49 @@ static void test_election_deposed_by_another_thread_before_it_is_told(void **sta
 	world_settle(&world);
 	assert_told(1, 0, 1, 0);
 	assert_true(list_empty(&world.client->callbacks));
+}
+
+static void count_leaders(void *context, struct locker_election *e,
+	enum locker_election_event event, enum locker_outcome reason)
+{
+	event_fn(context, e, event, reason);
+	told.two_led |= told.n[LOCKER_ELECTED] > told.n[LOCKER_DEPOSED] + 1;
+}
+
+/* Its context is the line of the second candidate, who wins meanwhile. */
+static void outlast_a_lease(void *context, const struct locker_reply *reply)
+{
+	world_pass(&world, 1300);
+	world_answer(&world, context, PUSH("2", GRANT("8", "2499")));
+}
+
+/* Danger: a whole term passes behind a slow callback, and by its events a program has two leaders.
+ */
+static void test_election_is_deposed_before_the_next_one_is_elected(void **state)
+{
+	const struct locker_command read = {.verb = LOCKER_READ, .key = locker_text("k")};
+	const struct locker_election_options options = {.key = read.key,
+		.name = locker_text("me"),
+		.ttl_ms = 1200,
+		.on_event = count_leaders};
+	struct locker_election *two[2];
+	struct fake_command *line = NULL;
+
+	for (size_t i = 0; i < 2; i++) {
+		assert_int_equal(locker_election_new(world.client, &options, &two[i]), LOCKER_OK);
+		assert_int_equal(locker_election_campaign(two[i]), LOCKER_OK);
+		line = world_expect_start(&world, 0, "LOCK k me:");
+	}
+	world_answer(&world, line, QUEUED("1") QUEUED("2"));
+	assert_int_equal(locker_submit(world.client, &read, outlast_a_lease, line), LOCKER_OK);
+	world_answer(&world, world_expect(&world, 0, "READ k"), "_\r\n");
+	world_answer(&world, line, PUSH("1", GRANT("7", "1199")));
+	world_settle(&world);
+	assert_told(2, 0, 1, 0);
+	assert_true(locker_election_valid(two[1]));
+	for (size_t i = 0; i < 2; i++)
+		locker_election_free(two[i]);
+	assert_false(told.two_led);
 }
 
 static void test_election_stands_over_all_failures(void **state)
@@ -636,6 +679,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_election_campaign_and_resign),
+		TEST(test_election_is_deposed_before_the_next_one_is_elected),
 		TEST(test_election_stands_over_all_failures),
 		TEST(test_election_of_a_long_lease_waits_as_long_as_nodes_allow),
 		TEST(test_election_deposed_stands_again_when_told),
