@@ -43,6 +43,22 @@ static void test_budget_gives_all_and_no_more(void **state)
 	}
 }
 
+/* Danger: two threads have their locks back. The first one reserves ahead, and the other one never
+ * finds enough for what it has. */
+static void test_budget_takes_in_what_is_used_unasked(void **state)
+{
+	(void)state;
+	struct budget all = {.left = ALL, .parts = 2};
+	struct budget_part first = {.of = &all}, second = {.of = &all};
+	assert_true(budget_fits(&first, 476));
+	budget_trim(&second, 475);
+	budget_trim(&first, 476);
+	assert_true(budget_fits(&second, 476));
+	budget_trim(&second, 600);
+	assert_int_equal(first.mine + second.mine, ALL);
+	assert_int_equal(all.left, 0);
+}
+
 static void test_budget_alone_never_changes(void **state)
 {
 	(void)state;
@@ -96,6 +112,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_budget_gives_all_and_no_more),
+		cmocka_unit_test(test_budget_takes_in_what_is_used_unasked),
 		cmocka_unit_test(test_budget_alone_never_changes),
 		cmocka_unit_test(test_budget_of_threads),
 	};

@@ -24,10 +24,25 @@ bool budget_reserve(struct budget_part *p, uint64_t used)
 	return true;
 }
 
+/* As much of @more as is left. */
+static void take(struct budget_part *p, uint64_t more)
+{
+	uint64_t left = atomic_load_explicit(&p->of->left, memory_order_relaxed), got = 0;
+	do
+		got = left < more ? left : more;
+	while (got > 0 && !atomic_compare_exchange_weak_explicit(&p->of->left, &left, left - got,
+				  memory_order_relaxed, memory_order_relaxed));
+	p->mine += got;
+}
+
 void budget_trim(struct budget_part *p, uint64_t used)
 {
-	if (p->of == NULL || p->mine <= used)
+	if (p->of == NULL || p->mine == used)
 		return;
+	if (p->mine < used) {
+		take(p, used - p->mine);
+		return;
+	}
 	uint64_t keep = ahead(p->of, atomic_load_explicit(&p->of->left, memory_order_relaxed));
 	/* Twice that, so that a steady load does not take and give all the time. */
 	if (p->mine - used <= 2 * keep)
