@@ -76,16 +76,17 @@ static void end_wait(struct shard *s, struct client_conn *conn, struct call *cal
 	reply_close(s, conn, slot, b);
 }
 
-/* Each call comes to the front of @all once and is marked; those that follow a marked one are
- * marked, or began when there was no time to wait any more. */
+/* The last one first: a grant that is taken back would go to the next wait. Each call comes to the
+ * end of @all once and is marked; those before a marked one are marked. */
 static void end_waits_of(struct shard *s, struct client_conn *conn, struct list *all)
 {
 	while (!conn->closing && !list_empty(all)) {
-		struct call *call = container_of(all->next, struct call, in_conn);
+		struct call *call = container_of(all->prev, struct call, in_conn);
 		if (call->ending)
 			return;
 		call->ending = true;
-		list_move_tail(all, &call->in_conn);
+		list_remove(&call->in_conn);
+		list_add_tail(all->next, &call->in_conn);
 		if (call->waits || call->async)
 			end_wait(s, conn, call);
 	}
@@ -94,9 +95,9 @@ static void end_waits_of(struct shard *s, struct client_conn *conn, struct list 
 static void end_waits(struct shard *s, struct client_conn *conn)
 {
 	observers_stop(s, conn);
-	if (conn->link->unheard)
-		async_cancel_all(s, conn);
 	end_waits_of(s, conn, &conn->calls);
+	if (!conn->closing && conn->link->unheard)
+		async_cancel_all(s, conn);
 	end_waits_of(s, conn, &conn->in_line);
 	if (!conn->closing && conn->blocked == BLOCK_OUTPUT && !client_may_read_slowly(s, conn))
 		client_block(s, conn, BLOCK_TURN);

@@ -208,6 +208,29 @@ static void test_ending_closed_connection_leaves_its_first_place_last(void **sta
 	assert_int_equal(w.cancel_tag, first);
 }
 
+/* The same, where the client resets the connection, or has given up and closes it. */
+static void test_ending_client_leaves_its_first_place_last(void **state)
+{
+	static const char *const seconds[] = {
+		"LOCK $ b 10 WAIT 9000", "LOCK $ b 10 WAIT 9000 ASYNC"};
+	const char *key = key_of(0, "k");
+	w.defer = true;
+	for (unsigned i = 0; i < 4; i++) {
+		struct wire *x = dial(0);
+		w.cancelled = 0;
+		say(x, "HELLO 3");
+		say(x, with("LOCK $ a 10 WAIT 9000 ASYNC", key));
+		uint64_t first = op_on(key)->op.tag;
+		say(x, with(seconds[i / 2], key));
+		pass_ms(300);
+		x->link.unheard = i % 2 == 0;
+		end_input(x);
+		turns(2);
+		assert_int_equal(w.cancelled, 2);
+		assert_int_equal(w.cancel_tag, first);
+	}
+}
+
 /* ---- by a loss of power: nothing is heard any more ---- */
 
 /* A wait of 3 seconds ends with a grant, and the client's machine was heard @silent_ms ago. */
@@ -742,6 +765,7 @@ int main(void)
 		TEST(test_ending_broken_connection_leaves_its_lines),
 		TEST(test_ending_connection_leaves_its_first_place_last),
 		TEST(test_ending_closed_connection_leaves_its_first_place_last),
+		TEST(test_ending_client_leaves_its_first_place_last),
 		TEST(test_ending_node_parts_from_a_busy_client),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
