@@ -306,7 +306,7 @@ enum locker_outcome locker_process(struct locker_client *client)
 	enum locker_outcome outcome = LOCKER_USAGE;
 
 	client_lock(client);
-	if (!client->has_thread && !client->driving) {
+	if (!client->has_thread && !client->driving && !client->calling) {
 		client->driving = true;
 		drive(client, 0);
 		stop_driving(client);

@@ -595,6 +595,20 @@ static void test_locker_free_calls_back(void **state)
 	setup(NULL);
 }
 
+/* Danger: the last callbacks drive the client once more, and the others are lost. */
+static void test_locker_process_inside_a_last_callback(void **state)
+{
+	struct blocker b = {0};
+	struct locker_command k = make(LOCKER_READ);
+
+	assert_int_equal(locker_submit(world.client, &k, block_fn, &b), LOCKER_OK);
+	submit(k);
+	teardown(NULL);
+	assert_int_equal(b.process, LOCKER_USAGE);
+	assert_int_equal(heard.calls, 1);
+	setup(NULL);
+}
+
 static void test_locker_guard(void **state)
 {
 	struct locker_guard guard = {0};
@@ -641,6 +655,7 @@ int main(void)
 		TEST(test_locker_connections_end_whoever_has_forked),
 		TEST(test_locker_blocking_inside_a_callback),
 		TEST(test_locker_free_calls_back),
+		TEST(test_locker_process_inside_a_last_callback),
 		TEST(test_locker_guard),
 	};
 	return cmocka_run_group_tests_name("locker", tests, NULL, NULL);
