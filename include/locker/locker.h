@@ -530,8 +530,8 @@ enum locker_election_event {
 	LOCKER_LEADER_CHANGED, /* see locker_election_leader() */
 };
 
-/* @reason is that of LOCKER_AT_RISK and LOCKER_GONE, else LOCKER_OK. LOCKER_DEPOSED overtakes the
- * waiting callbacks of others, but not its own LOCKER_ELECTED. */
+/* @reason is that of LOCKER_AT_RISK and LOCKER_GONE, else LOCKER_OK. Once LOCKER_ELECTED has
+ * been told, LOCKER_DEPOSED overtakes the callbacks that wait. */
 typedef void (*locker_election_fn)(void *context, struct locker_election *election,
 	enum locker_election_event event, enum locker_outcome reason);
 

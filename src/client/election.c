@@ -32,11 +32,11 @@ struct locker_election {
 
 /* ---- events ---- */
 
-/* DEPOSED goes before the ELECTED of another candidate of this client, whose grant may have been
- * read first. */
+/* Another candidate of this client may be elected next, and its grant may have been read first. So
+ * ELECTED goes behind all that waits, and the DEPOSED that follows it goes before. */
 static void queue_events(struct locker_election *e)
 {
-	if (e->pending & 1U << LOCKER_DEPOSED)
+	if ((e->pending & (1U << LOCKER_ELECTED | 1U << LOCKER_DEPOSED)) == 1U << LOCKER_DEPOSED)
 		client_callback_first(e->client, &e->events);
 	else
 		client_callback_once(e->client, &e->events);
@@ -66,6 +66,8 @@ static void run_events(struct callback *self)
 static void tell(struct locker_election *e, enum locker_election_event event)
 {
 	e->pending |= 1U << event;
+	if (event == LOCKER_ELECTED)
+		list_remove(&e->events.link);
 	queue_events(e);
 }
 

@@ -174,6 +174,41 @@ static void test_election_is_deposed_before_the_next_one_is_elected(void **state
 	assert_false(told.two_led);
 }
 
+static void end_slowly(void *context, struct locker_election *e, enum locker_election_event event,
+	enum locker_outcome reason)
+{
+	if (event == LOCKER_DEPOSED)
+		world_pass(&world, 1300);
+}
+
+/* The same, where the first one's DEPOSED still waits when the second one's term is over, too. */
+static void test_election_that_is_over_untold_keeps_its_place(void **state)
+{
+	struct locker_election *all[3];
+	struct fake_command *line = NULL;
+
+	for (size_t i = 0; i < 3; i++) {
+		const struct locker_election_options options = {
+			.key = locker_text(i == 2 ? "x" : "k"),
+			.name = locker_text("me"),
+			.ttl_ms = 1200,
+			.on_event = i == 2 ? end_slowly : count_leaders};
+		assert_int_equal(locker_election_new(world.client, &options, &all[i]), LOCKER_OK);
+		assert_int_equal(locker_election_campaign(all[i]), LOCKER_OK);
+		line = world_expect_start(&world, 0, "LOCK ");
+	}
+	world_answer(&world, line, QUEUED("1") QUEUED("2") QUEUED("3"));
+	world_answer(&world, line, PUSH("1", GRANT("7", "1190")) PUSH("3", GRANT("8", "1199")));
+	world_settle(&world);
+	world_answer(&world, line, PUSH("2", GRANT("9", "2399")));
+	world_pass(&world, 1200);
+	world_settle(&world);
+	assert_told(2, 0, 2, 0);
+	for (size_t i = 0; i < 3; i++)
+		locker_election_free(all[i]);
+	assert_false(told.two_led);
+}
+
 static void test_election_stands_over_all_failures(void **state)
 {
 	static const struct {
@@ -680,6 +715,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_election_campaign_and_resign),
 		TEST(test_election_is_deposed_before_the_next_one_is_elected),
+		TEST(test_election_that_is_over_untold_keeps_its_place),
 		TEST(test_election_stands_over_all_failures),
 		TEST(test_election_of_a_long_lease_waits_as_long_as_nodes_allow),
 		TEST(test_election_deposed_stands_again_when_told),
