@@ -383,7 +383,8 @@ enum locker_event {
  * LOCKER_AT_RISK comes before the end, and once only unless an extension succeeds after it.
  * LOCKER_GONE comes once for each grant, unless it was released, freed, or taken anew before. A
  * lock that is gone is never taken again by itself. After the machine was suspended, or where the
- * loop or another callback takes its time, both come late; locker_lock_valid() never is. */
+ * loop or another callback takes its time, both come late; locker_lock_valid() never is. The
+ * next holder of the key may then hear of its grant first, also within one client. */
 typedef void (*locker_event_fn)(void *context, struct locker_lock *lock, enum locker_event event,
 	enum locker_outcome reason);
 
@@ -428,7 +429,9 @@ LOCKER_API void locker_lock_hold_at_least(struct locker_lock *lock, int64_t ms);
  * is fine. */
 LOCKER_API void locker_lock_free(struct locker_lock *lock);
 
-/* Take the lock, standing in line for at most @wait_ms. LOCKER_OK: it is held, and valid now;
+/* Take the lock, standing in line for at most @wait_ms. LOCKER_OK: it was valid when the answer
+ * was read. A caller that runs late may find it gone, and on_event may have said so already: go by
+ * locker_lock_valid(), not by a flag that you set after this call.
  * LOCKER_LOST: it was granted, and over before the answer was read; or the extension has failed
  * that follows a grant with little of its lease left, after a wait or with `extend`. LOCKER_USAGE:
  * it is held, or another operation is under way. @ret may be NULL. */
