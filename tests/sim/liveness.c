@@ -37,15 +37,25 @@ static bool raises_a_ceiling(const struct world *w)
 	return raises;
 }
 
+/* Changes with each ceiling that is stored. A quick write begins and ends between two looks. */
+static uint64_t sum_of_ceilings(const struct world *w)
+{
+	uint64_t sum = 0;
+	for (unsigned id = 1; id <= w->nodes; id++)
+		sum += w->node[id].durable_n;
+	return sum;
+}
+
 /* An answer may take its round, or the time of an operation where a ceiling has to be raised first,
  * and what it tells lasts from then on. */
 static void run_round(struct world *w, unsigned i, uint64_t round_ns)
 {
 	const struct client *c = &w->client[i];
 	uint64_t until = w->now + round_ns, slow = until + w->node[1].cfg.op_timeout_ms * MS;
+	uint64_t ceilings = sum_of_ceilings(w);
 	while (!w->over && w->now < until) {
 		run_for(w, MS);
-		if (raises_a_ceiling(w))
+		if (raises_a_ceiling(w) || sum_of_ceilings(w) != ceilings)
 			until = slow;
 		if (until == slow && c->call >= CALLS_MAX)
 			break;
