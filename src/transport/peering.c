@@ -76,7 +76,7 @@ static void dial(struct peering *p, struct target *t, uint16_t link)
 		.at_hint = t->at_hint,
 		.node = t->node,
 		.link = link,
-		.deadline = peering_mclk(p) + HANDSHAKE_MS * MS};
+		.deadline = peering_mclk(p) + target_connect_ms(p, t) * MS};
 	(void)snprintf(c->addr, sizeof c->addr, "%.63s", target_address(t));
 	sock_set_nonblocking(fd);
 	t->dials[link].state = DIAL_RUNNING;
@@ -248,6 +248,7 @@ static bool connected(struct peering *p, struct conn *c, struct target *t)
 {
 	int r = sock_connected(c->fd);
 	c->connecting = false;
+	c->deadline = peering_mclk(p) + HANDSHAKE_MS * MS;
 	if (r == 0)
 		return true;
 	t->refusal[0] = '\0'; /* of a process that is gone */
@@ -485,6 +486,19 @@ void peering_poll_set(const struct peering *p, struct pollfd *set)
 	}
 }
 
+static void time_out(struct peering *p, struct conn *c)
+{
+	if (!c->connecting) {
+		peering_complain(p, c->addr, "no whole hello within 5 s");
+		exchange_end(p, c);
+		return;
+	}
+	struct target *t = target_of(p, c->node);
+	target_say_absent(t, "no answer");
+	exchange_end(p, c);
+	t->dials[c->link].next_at = 0; /* the wait was its pause */
+}
+
 void peering_work(struct peering *p, const struct pollfd *set)
 {
 	unsigned first = p->first;
@@ -500,16 +514,9 @@ void peering_work(struct peering *p, const struct pollfd *set)
 			work_in(p, c);
 	}
 	uint64_t now = peering_mclk(p);
-	for (unsigned i = 0; i < CONNS_MAX; i++) {
-		struct conn *c = &p->conns[i];
-		if (c->fd < 0 || c->deadline > now)
-			continue;
-		if (conn_is_out(p, c) && c->connecting)
-			target_say_absent(target_of(p, c->node), "no answer");
-		else
-			peering_complain(p, c->addr, "no whole hello within 5 s");
-		exchange_end(p, c);
-	}
+	for (unsigned i = 0; i < CONNS_MAX; i++)
+		if (p->conns[i].fd >= 0 && p->conns[i].deadline <= now)
+			time_out(p, &p->conns[i]);
 	if (set[0].revents != 0)
 		accept_some(p);
 	dial_due(p);

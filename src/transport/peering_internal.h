@@ -137,6 +137,8 @@ struct target *target_of(struct peering *p, uint8_t node);
 /* May link @link be dialled, once its time has come? */
 bool target_dialable(const struct peering *p, const struct target *t, unsigned link);
 const char *target_address(const struct target *t);
+/* How long a dial waits for the machine at that address to answer. */
+uint32_t target_connect_ms(const struct peering *p, const struct target *t);
 /* Try again in about the back-off, spread over its upper half so that nodes do not meet in step. */
 void target_dial_later(struct peering *p, struct dial *d);
 /* If this node has moved and the target would not learn of it, its next dial says so. */

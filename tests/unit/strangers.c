@@ -20,3 +20,8 @@ int stranger_dial(const char *addr, unsigned host)
 	(void)close(fd);
 	return -1;
 }
+
+int stranger_block(int listener, const char *addr)
+{
+	return listen(listener, 0) == 0 ? stranger_dial(addr, 1) : -1;
+}

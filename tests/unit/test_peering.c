@@ -587,6 +587,39 @@ static void absent_master_is_dialled_once_in_an_attempt_time(void **state)
 	}
 }
 
+/* Danger: a dial waits 5 s at an address that the master has left. That master is active again
+ * at its other address before this node dials it there. */
+static void silent_address_holds_up_the_other_one_for_an_attempt_time(void **state)
+{
+	struct conn *c = &w.peering->conns[PEERING_IN_MAX];
+	struct member *hint = &w.self.hints[w.self.n_hints++];
+	uint64_t attempt_ns = w.self.config.attempt_ms * MS;
+	int silent;
+
+	hint->id = 1;
+	open_port(&silent, hint->addr);
+	int queued = stranger_block(silent, hint->addr);
+	assert_int_equal(poll(&(struct pollfd){.fd = silent, .events = POLLIN}, 1, 10000), 1);
+	peering_retarget(w.peering);
+	target_try_other(target_of(w.peering, 1));
+	turn();
+	assert_string_equal(c->addr, hint->addr);
+	assert_true(c->deadline <= peering_mclk(w.peering) + attempt_ns);
+
+	c->deadline = 0;
+	turn();
+	assert_string_equal(c->addr, w.other_addr);
+
+	/* A machine that has answered gets all the time for its hello. */
+	uint64_t dialled_at = peering_mclk(w.peering);
+	struct other o = accept_one();
+	assert_int_equal(first_byte(&o), 'l');
+	assert_true(c->deadline >= dialled_at + HANDSHAKE_MS * MS);
+	part(&o);
+	(void)close(queued);
+	(void)close(silent);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -601,6 +634,7 @@ int main(void)
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(absent_master_is_dialled_once_in_an_attempt_time),
+		TEST(silent_address_holds_up_the_other_one_for_an_attempt_time),
 		TEST(another_node_at_the_address_is_asked_for_one_link_only),
 		TEST(hello_of_a_dead_twin_replaces_nobody),
 		TEST(late_end_of_a_connection_ends_no_later_one),
