@@ -193,6 +193,27 @@ static void least_time_is_set_again_behind_the_second_extension(void **state)
 	assert_int_equal(world_expect_start(&world, 1, "SET k")->fd, asked.second->fd);
 }
 
+/* The connection of that extension takes no new copies, for another lock has needed one elsewhere.
+ */
+static void least_time_is_set_again_on_a_retired_connection(void **state)
+{
+	locker_lock_hold_at_least(lock, 2 * TTL_MS);
+	struct both asked = extend_at_both_nodes();
+	answer(asked.first, GRANT("7", "60000"));
+	struct locker_lock *other = take("other");
+	fake_hang_up(&world.nodes[0]);
+	world_settle(&world);
+	assert_int_equal(locker_extend_async(other, TTL_MS, heard_fn, &heard), LOCKER_OK);
+	(void)world_expect_start(&world, 1, "EXTEND other");
+	pass(TTL_MS / 2);
+	answer(world_expect_start(&world, 0, "EXTEND other"), granted);
+
+	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
+	answer(world_expect_start(&world, 0, "SET k"), "+OK\r\n");
+	assert_int_equal(world_expect_start(&world, 1, "SET k")->fd, asked.second->fd);
+	locker_lock_free(other);
+}
+
 static void least_time_of_another_lock_is_set_once(void **state)
 {
 	struct locker_lock *other = take("other");
@@ -619,6 +640,7 @@ int main(void)
 		TEST(refusal_of_the_first_node_does_not_speak_for_the_second),
 		TEST(freed_lock_is_released_when_the_second_node_answers),
 		TEST(least_time_is_set_again_behind_the_second_extension),
+		TEST(least_time_is_set_again_on_a_retired_connection),
 		TEST(least_time_of_another_lock_is_set_once),
 		TEST(lease_that_was_made_long_has_time_for_a_slow_node),
 		TEST(slow_key_goes_last_at_the_next_node_and_keeps_its_order),

@@ -463,6 +463,22 @@ static void test_tls_bad_files_are_not_read_for_each_dial(void **state)
 	assert_int_equal(unlink(ca), 0);
 }
 
+/* Danger: a half-written file is completed at once, and is not read for the rest of that second. */
+static void test_tls_completed_file_is_read_at_once(void **state)
+{
+	char ca[] = "/tmp/locker-tls-XXXXXX";
+
+	close(mkstemp(ca));
+	copy_file(path("other/ca.crt"), ca);
+	secure((struct locker_security){.cacert = ca});
+	assert_null(encryption_prepare(world.client->encryption));
+	copy_file("/dev/null", ca);
+	assert_null(encryption_prepare(world.client->encryption));
+	copy_file(path("ca.crt"), ca);
+	expect_service(0);
+	assert_int_equal(unlink(ca), 0);
+}
+
 static void test_tls_refuses_what_makes_no_sense(void **state)
 {
 	static const struct locker_security bad[] = {
@@ -527,6 +543,7 @@ int main(void)
 		TEST(test_tls_direct_connections),
 		TEST(test_tls_files_change),
 		TEST(test_tls_bad_files_are_not_read_for_each_dial),
+		TEST(test_tls_completed_file_is_read_at_once),
 		TEST(test_tls_refuses_what_makes_no_sense),
 		TEST(test_tls_struct_is_as_before),
 	};
