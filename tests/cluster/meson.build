@@ -59,6 +59,7 @@ foreach t : [
     ['redis_locks', 360, true],
     ['lost_memory', 360, true],
     ['server', 360, true],
+    ['full_master', 360, true],
     ['linger', 360, true],
     ['late_links', 360, true],
     ['instruments', 360, true],
