@@ -78,6 +78,8 @@ void engine_validate(const struct engine *e)
 	CHECK(v.sides == e->table.n_sides);
 	wheel_validate(&e->repairs.wheel);
 	CHECK(e->repairs.wheel.count == e->repairs.used);
+	CHECK(e->table.texts_bytes == e->table.disposed_texts_bytes ||
+		e->ops.used + e->tickets.used + e->repairs.used > 0);
 	CHECK(e->table.wheel.count == e->table.leases.count);
 	tickets_validate(e);
 	validate_ops(e);

@@ -282,6 +282,9 @@ enum mutant {
 	MUTANT_HEAL_ANSWERS,      /* the key is voted on meanwhile */
 	MUTANT_HEAL_ONE,          /* one witness */
 	MUTANT_HEAL_RELEASED,     /* what was released meanwhile comes back */
+	MUTANT_ROOM_REPAIR,       /* a repair needs room for the key only */
+	MUTANT_ROOM_TEXTS,        /* the texts of operations take the room of entries */
+	MUTANT_ROOM_SIDES,        /* side records take the room of locks that are held already */
 	MUTANT_INDEX_IN_ORDER,    /* the index of repairs goes by the hash of the key */
 	MUTANT_INDEX_LEAVES_KEY,  /* a repair that cannot begin frees its key after the step */
 	MUTANT_HEAL_UNCOVERED,    /* above the ceiling */

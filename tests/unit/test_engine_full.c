@@ -159,9 +159,79 @@ static void long_waits_leave_room_for_locks(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the tickets of waiters at other nodes fill the memory of their queue owner. */
+static void tickets_leave_room_for_locks(void **state)
+{
+	(void)state;
+	enum { KEYS = 30 };
+	struct fixture *f = fixture_new(3, one_mebibyte);
+	uint64_t before = 0, after = 0, tickets = 0;
+	lock_many(f, "k", KEYS, TTL_MS);
+	fixture_run_ms(f, 1);
+	for (unsigned id = 1; id <= 3; id++)
+		before += fixture_stats(f, id).lease_bytes;
+	for (unsigned i = 0; i < KEYS; i++)
+		(void)fixture_lock_wait(f, 2, numbered("k", i), "next", TTL_MS, TTL_MS);
+	fixture_run_ms(f, 100);
+	for (unsigned id = 1; id <= 3; id++) {
+		after += fixture_stats(f, id).lease_bytes;
+		tickets += f->node[id].engine->tickets.used;
+	}
+	assert_true(tickets > 0);
+	assert_int_equal(after, before);
+	fixture_free(f);
+}
+
 static void little_memory(struct engine_config *cfg)
 {
 	cfg->max_bytes = 100 << 10;
+}
+
+static const char *long_value(void)
+{
+	static char value[4001];
+	return memset(value, 'v', sizeof value - 1);
+}
+
+/* Danger: releases that are repeated for a dead master fill an empty table, and nobody gets a lock.
+ */
+static void repeated_releases_leave_room_for_locks(void **state)
+{
+	(void)state;
+	enum { RELEASES = 40 };
+	struct fixture *f = fixture_new(3, little_memory);
+	fixture_crash(f, 3);
+	for (unsigned i = 0; i < RELEASES; i++) {
+		const char *key = numbered("k", i);
+		assert_int_equal(await(f, fixture_lock(f, 1, key, long_value(), TTL_MS)), OUT_OK);
+		assert_int_equal(await(f, fixture_release(f, 1, key, long_value())), OUT_OK);
+	}
+	assert_int_equal(f->node[1].engine->ops.n_released, RELEASES);
+	fixture_free(f);
+}
+
+static void little_memory_at_third(struct engine_config *cfg)
+{
+	if (cfg->self == 3)
+		little_memory(cfg);
+}
+
+/* Danger: a repair asks for the room of the key alone, and then takes any value. */
+static void repairs_stay_within_the_memory(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, little_memory_at_third);
+	link_third(f, false);
+	for (unsigned i = 0; i < 100; i++)
+		assert_int_equal(
+			await(f, fixture_lock(f, 1, numbered("k", i), long_value(), TTL_MS)),
+			OUT_OK);
+	link_third(f, true);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 8000);
+	assert_in_range(fixture_stats(f, 3).leases, 10, 25);
+	assert_true(fixture_stats(f, 3).lease_bytes <= f->node[3].cfg.max_bytes);
+	fixture_free(f);
 }
 
 /* Locks until the memory is full, and then each one is written. Returns how many there are. */
@@ -256,6 +326,9 @@ int main(void)
 		cmocka_unit_test(extension_beside_full_masters_is_unknown),
 		cmocka_unit_test(repaired_locks_take_no_more_room),
 		cmocka_unit_test(long_waits_leave_room_for_locks),
+		cmocka_unit_test(tickets_leave_room_for_locks),
+		cmocka_unit_test(repeated_releases_leave_room_for_locks),
+		cmocka_unit_test(repairs_stay_within_the_memory),
 		cmocka_unit_test(written_locks_fit_again_after_a_restart),
 		cmocka_unit_test(longer_value_in_the_same_room_is_written),
 		cmocka_unit_test(grown_locks_leave_room_for_the_index),

@@ -89,7 +89,7 @@ void round_reset(struct engine *e, struct op *op)
 	for (uint16_t left = op->told; left != 0; left &= (uint16_t)(left - 1)) {
 		struct answer *a = &op->answers[__builtin_ctz(left)];
 		if (a->block != 0)
-			block_dispose(e, a->block, (size_t)a->value_bytes + a->name_bytes);
+			text_dispose(e, a->block, (size_t)a->value_bytes + a->name_bytes);
 		*a = (struct answer){0};
 	}
 	if (op->answered != 0)
@@ -144,7 +144,7 @@ static bool has_room(struct engine *e, struct op *op, bool waits)
 {
 	size_t bytes = text_bytes(op);
 	if (bytes > OP_TEXT_BYTES) {
-		op->block = arena_alloc(&e->table.arena, bytes);
+		op->block = text_alloc(e, bytes);
 		if (op->block == 0)
 			return false;
 		keep_at(op, arena_at(&e->table.arena, op->block));
@@ -153,9 +153,7 @@ static bool has_room(struct engine *e, struct op *op, bool waits)
 		return true;
 	op->in_waiting = map_insert(&e->ops.waiting, tag_hash(e, op->tag), op->index) == 0;
 	if (!op->in_waiting && op->block != 0)
-		arena_free(&e->table.arena, op->block, bytes);
-	else if (op->block != 0)
-		e->ops.waiting_bytes += arena_block_bytes(bytes);
+		text_free(e, op->block, bytes);
 	return op->in_waiting;
 }
 
@@ -193,10 +191,8 @@ void op_free(struct engine *e, struct op *op)
 	attempt_ends(e, op);
 	if (op->in_queue)
 		e->hooks->left(e, op);
-	if (op->block != 0) {
-		e->ops.waiting_bytes -= op->in_waiting ? arena_block_bytes(text_bytes(op)) : 0;
-		block_dispose(e, op->block, text_bytes(op));
-	}
+	if (op->block != 0)
+		text_dispose(e, op->block, text_bytes(op));
 	op->state = OPS_FREE;
 	op->round = (op->round + 1) & ROUND_MASK;
 	e->ops.used--;

@@ -148,7 +148,7 @@ void op_tell(struct engine *e, const struct op *op, struct msg *m, uint16_t mask
 static bool keep_answer(struct engine *e, struct answer *a, const struct msg *m)
 {
 	size_t bytes = (size_t)m->value.len + m->name.len;
-	uint32_t block = bytes == 0 ? 0 : arena_alloc(&e->table.arena, bytes);
+	uint32_t block = bytes == 0 ? 0 : text_alloc(e, bytes);
 	if (bytes != 0 && block == 0)
 		return false;
 	*a = (struct answer){

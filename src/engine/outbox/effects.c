@@ -29,6 +29,28 @@ void blocks_free(struct engine *e)
 	for (uint32_t i = 0; i < e->out.n_limbo; i++)
 		arena_free(&e->table.arena, e->out.limbo[i].ref, e->out.limbo[i].bytes);
 	e->out.n_limbo = 0;
+	e->table.texts_bytes -= e->table.disposed_texts_bytes;
+	e->table.disposed_texts_bytes = 0;
+}
+
+uint32_t text_alloc(struct engine *e, size_t bytes)
+{
+	uint32_t ref = arena_alloc(&e->table.arena, bytes);
+	if (ref != 0)
+		e->table.texts_bytes += arena_block_bytes(bytes);
+	return ref;
+}
+
+void text_dispose(struct engine *e, uint32_t ref, size_t bytes)
+{
+	e->table.disposed_texts_bytes += arena_block_bytes(bytes);
+	block_dispose(e, ref, bytes);
+}
+
+void text_free(struct engine *e, uint32_t ref, size_t bytes)
+{
+	e->table.texts_bytes -= arena_block_bytes(bytes);
+	arena_free(&e->table.arena, ref, bytes);
 }
 
 /* @mask names linked masters, one at least. */

@@ -53,6 +53,12 @@ bool effects_room(const struct engine *e);
 void block_dispose(struct engine *e, uint32_t ref, size_t bytes);
 /* Free what the last step disposed of. */
 void blocks_free(struct engine *e);
+/* A block for the texts of an operation, a ticket or a repair; 0: none. Their pools bound these
+ * blocks, and --max-memory does not count them: a crowd would keep this master from voting. */
+uint32_t text_alloc(struct engine *e, size_t bytes);
+/* Free such a block at the next step, or at once if nothing points into it. */
+void text_dispose(struct engine *e, uint32_t ref, size_t bytes);
+void text_free(struct engine *e, uint32_t ref, size_t bytes);
 /* Send to the linked masters of @mask, but not to this node. */
 void send_masters(struct engine *e, uint16_t mask, const struct msg *m);
 /* The same with a cleared message, which the caller fills in: a copy of one that was just written

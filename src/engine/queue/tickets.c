@@ -70,12 +70,12 @@ static struct ticket *ticket_find(
 static struct ticket *ticket_new(struct engine *e, uint64_t hash, struct bytes key, uint8_t node)
 {
 	bool full = e->tickets.free == 0 && e->tickets.touched == e->cfg.max_ops;
-	uint32_t block = full ? 0 : arena_alloc(&e->table.arena, key.len);
+	uint32_t block = full ? 0 : text_alloc(e, key.len);
 	if (block == 0)
 		return NULL;
 	uint32_t ref = e->tickets.free != 0 ? e->tickets.free : e->tickets.touched + 1;
 	if (map_insert(&e->tickets.map, hash, ref) != 0) {
-		arena_free(&e->table.arena, block, key.len);
+		text_free(e, block, key.len);
 		return NULL;
 	}
 	if (ref == e->tickets.free)
@@ -99,7 +99,7 @@ static void ticket_free(struct engine *e, struct ticket *t)
 {
 	map_remove(&e->tickets.map, t->hash, ref_of(e, t));
 	wheel_remove(&e->tickets.wheel, ref_of(e, t));
-	block_dispose(e, t->block, t->key_bytes);
+	text_dispose(e, t->block, t->key_bytes);
 	e->tickets.used--;
 	t->state = TICKET_FREE;
 	if (t->listed) /* goes to the free list when it comes up there */

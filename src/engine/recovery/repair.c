@@ -70,14 +70,14 @@ static void again_at(struct engine *e, struct repair *h, uint64_t due_ns)
 
 static struct repair *repair_new(struct engine *e, uint64_t hash, struct bytes key)
 {
-	uint32_t block = all_in_use(e) ? 0 : arena_alloc(&e->table.arena, key.len);
+	uint32_t block = all_in_use(e) ? 0 : text_alloc(e, key.len);
 	if (block == 0) {
 		recovery_compare_again(e);
 		return NULL;
 	}
 	uint32_t ref = e->repairs.free != 0 ? e->repairs.free : e->repairs.touched + 1;
 	if (map_insert(&e->repairs.map, index_hash(hash), ref) != 0) {
-		arena_free(&e->table.arena, block, key.len);
+		text_free(e, block, key.len);
 		return NULL;
 	}
 	if (ref == e->repairs.free)
@@ -108,7 +108,7 @@ static void repair_free(struct engine *e, struct repair *h)
 {
 	map_remove(&e->repairs.map, index_hash(h->hash), ref_of(e, h));
 	wheel_remove(&e->repairs.wheel, ref_of(e, h));
-	block_dispose(e, h->block, h->key_bytes);
+	text_dispose(e, h->block, h->key_bytes);
 	h->state = REPAIR_FREE;
 	h->round++;
 	h->next_free = e->repairs.free;
@@ -505,6 +505,7 @@ static void restored(struct engine *e, struct repair *h, const struct sync_entry
 	else
 		ref = lease_add_report(e, h->hash, ref, s);
 	if (ref == 0) {
+		e->recovery.was_full = true;
 		give_up(e, h);
 		return;
 	}

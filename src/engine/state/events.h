@@ -275,7 +275,7 @@ struct engine_stats {
 	uint64_t staged;       /* told of by others, in slots that do not vote yet */
 	uint64_t resync;       /* single keys without a vote */
 	uint64_t memory_bytes; /* touched so far, approximately */
-	uint64_t lease_bytes;  /* in use by leases, their index and operations */
+	uint64_t lease_bytes;  /* in use by leases and their index */
 	uint64_t leases_full, memory_full; /* entries refused at max_leases, at max_bytes */
 	uint64_t granted, refused, released, extended, updated, expired;
 	uint64_t stale, retries, aborts, queries, dissolved, no_quorum, unknown, limit;

@@ -109,7 +109,9 @@ struct table {
 	uint64_t learnt_n; /* the highest ballot in the reports by which a slot began to vote */
 	uint64_t n_leases, n_promises, n_hidden, n_reported, n_in_doubt, n_in_repair;
 	uint64_t n_sides;
-	uint64_t voted_ns; /* slow clock: the last promise was stored; 0: none yet */
+	uint64_t texts_bytes;          /* of the arena, in blocks of text_alloc() */
+	uint64_t disposed_texts_bytes; /* of those, in blocks that the next step frees */
+	uint64_t voted_ns;             /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;
 	uint64_t names_idle, names_cursor;
 	uint32_t last_name; /* found last, or 0: the locks of a pipeline have one client */
@@ -133,7 +135,6 @@ struct ops {
 	uint32_t run_head, run_tail; /* op index + 1: work to go on with */
 	uint32_t last_watcher;       /* of that list; 0: it has none */
 	struct map waiting;          /* by tag: operations that EV_CANCEL may name */
-	uint64_t waiting_bytes;      /* what their texts take of the arena */
 	uint64_t n_released;         /* in OPS_RELEASED */
 	uint32_t racers[RACERS_MAX]; /* by key and kind: op_race(), index + 1 */
 };

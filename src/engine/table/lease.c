@@ -114,6 +114,13 @@ static bool bytes_fit(struct engine *e, size_t more, bool held)
 	return false;
 }
 
+/* Is there room for a block of @bytes in the place of @old? */
+static bool growth_fits(struct engine *e, const struct lease *old, size_t bytes)
+{
+	size_t had = arena_block_bytes(block_bytes(old)), needs = arena_block_bytes(bytes);
+	return needs <= had || bytes_fit(e, needs - had, true);
+}
+
 bool lease_has_room(const struct engine *e, size_t data_bytes)
 {
 	size_t more = MAP_GROWTH_BYTES + sizeof(struct lease) + data_bytes;
@@ -353,8 +360,7 @@ uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct b
 {
 	struct lease *old = lease_at(e, ref);
 	size_t bytes = sizeof *old + old->key_bytes + value.len;
-	size_t had = arena_block_bytes(block_bytes(old)), needs = arena_block_bytes(bytes);
-	if (needs > had && !bytes_fit(e, needs - had, true))
+	if (!growth_fits(e, old, bytes))
 		return 0;
 	uint32_t to = arena_alloc(&e->table.arena, bytes);
 	if (to == 0)
@@ -587,9 +593,9 @@ uint32_t lease_replace(
 {
 	const struct lease *old = lease_at(e, ref);
 	uint32_t side = 0;
-	if (!take_side(e, s, &side))
-		return 0;
 	size_t bytes = sizeof(struct lease) + s->key.len + s->value.len;
+	if (!growth_fits(e, old, bytes) || !take_side(e, s, &side))
+		return 0;
 	uint32_t to = arena_alloc(&e->table.arena, bytes);
 	if (to == 0) {
 		side_unused(e, side);

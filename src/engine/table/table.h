@@ -3,12 +3,11 @@
 
 #include "engine/outbox/outbox.h"
 
-/* What --max-memory bounds: entries and their index. Not the texts of waits: a crowd that waits for
- * hours would keep this master from voting. */
+/* What --max-memory bounds: entries and their index. */
 static inline uint64_t table_bytes(const struct engine *e)
 {
 	return e->table.arena.used_bytes + e->table.leases.used_bytes + e->table.names.used_bytes -
-	       e->ops.waiting_bytes;
+	       e->table.texts_bytes;
 }
 
 /* The same without side records. */
