@@ -1,6 +1,7 @@
 /* Replicas where messages get lost, masters come and go, and the log does not reach back
  * (protocol.md 2.9). */
 #include "copy_fixture.h"
+#include "engine/state/state.h"
 
 /* ---- what gets lost, comes late, or twice ---- */
 
@@ -625,6 +626,26 @@ static void test_copy_that_was_too_slow_tries_another_master(void **state)
 	assert_int_equal(copied_despite(&(struct overrun){.slots = 1, .far = 1}), COPY_SLOTS);
 }
 
+/* Danger: the count of tries wraps while the replica looks for its only master. It finds none, and
+ * asks nobody until a link comes up. */
+static void copy_finds_its_only_master_after_many_tries(void **state)
+{
+	(void)state;
+	struct fixture *f = following(one_slot);
+	struct copy *copy = (struct copy *)(void *)f->node[REPLICA].engine->copies.slots;
+	for (unsigned id = 1; id <= 3; id += 2) {
+		fixture_cut(f, id, REPLICA, true);
+		fixture_link(f, id, REPLICA, false);
+	}
+	fixture_run_ms(f, 1000);
+	copy->tries = UINT16_MAX - 1;
+	fixture_run_ms(f, 2000);
+	lock_ok(f, 1, "k", "v");
+	fixture_run_ms(f, 2000);
+	assert_copy(f, "k", "v");
+	fixture_free(f);
+}
+
 /* Each question is repeated before its answer comes. */
 static void far_replica_gets_its_copy(void **state)
 {
@@ -677,6 +698,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_copy_asks_again_for_what_gets_lost),
+		cmocka_unit_test(copy_finds_its_only_master_after_many_tries),
 		cmocka_unit_test(far_replica_gets_its_copy),
 		cmocka_unit_test(test_copy_ignores_old_answers),
 		cmocka_unit_test(test_copy_everything_arrives_twice),

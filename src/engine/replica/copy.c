@@ -107,6 +107,7 @@ static void leave_place(struct engine *e, struct copy *c)
 /* Slots are spread over the masters; who failed comes last. 0: none is linked. */
 static uint8_t choose_master(const struct engine *e, uint16_t slot, struct copy *c)
 {
+	c->tries %= e->cfg.n_masters; /* a wrap would skip a master */
 	for (unsigned k = 0; k < e->cfg.n_masters; k++, c->tries++) {
 		unsigned i = (slot + c->tries) % e->cfg.n_masters;
 		if (e->masters.links_up & (1u << i))
