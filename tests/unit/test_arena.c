@@ -133,6 +133,33 @@ static void test_arena_fills_to_the_end_and_again(void **state)
 	}
 }
 
+/* Danger: long values have once used up the range, and an empty table has no room for a short one.
+ */
+static void test_arena_cuts_free_blocks_when_the_range_is_used_up(void **state)
+{
+	struct arena *a = *state;
+	static const size_t sizes[] = {1, 64, 96, 160, 480, 512, 513, 2048, 4097, ARENA_BLOCK_MAX};
+	static uint32_t refs[RANGE_UNITS];
+	for (unsigned large = 1; large < sizeof sizes / sizeof *sizes; large++) {
+		for (unsigned small = 0; small < large; small++) {
+			size_t in_one =
+				arena_block_bytes(sizes[large]) / arena_block_bytes(sizes[small]);
+			size_t n = 0, got = 0;
+			arena_init(a, a->base, RANGE_BYTES / 8);
+			while ((refs[n] = arena_alloc(a, sizes[large])) != 0)
+				n++;
+			for (size_t i = 0; i < n; i++)
+				arena_free(a, refs[i], sizes[large]);
+			while ((refs[got] = arena_alloc(a, sizes[small])) != 0)
+				got++;
+			assert_true(got >= n * in_one * 3 / 4);
+			for (size_t i = 0; i < got; i++)
+				arena_free(a, refs[i], sizes[small]);
+			arena_validate(a);
+		}
+	}
+}
+
 struct block {
 	uint32_t ref;
 	uint32_t bytes;
@@ -213,6 +240,8 @@ int main(void)
 			test_arena_line_blocks_are_aligned, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			test_arena_fills_to_the_end_and_again, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			test_arena_cuts_free_blocks_when_the_range_is_used_up, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			test_arena_random_blocks_keep_their_content, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -59,6 +59,17 @@ static struct size_class class_of(size_t bytes)
 	return (struct size_class){first + step, (((top >> shift) + 1) << shift) / ARENA_UNIT};
 }
 
+static uint32_t class_units(uint32_t index)
+{
+	if (index < MIDDLE_FIRST)
+		return index + 1;
+	uint32_t per_doubling = index < COARSE_FIRST ? 8 : 4;
+	uint32_t nth = index < COARSE_FIRST ? index - MIDDLE_FIRST : index - COARSE_FIRST;
+	uint32_t base = index < COARSE_FIRST ? FINE_MAX : MIDDLE_MAX;
+	base <<= nth / per_doubling;
+	return (base + base / per_doubling * (nth % per_doubling + 1)) / ARENA_UNIT;
+}
+
 void arena_init(struct arena *a, void *mem, size_t bytes)
 {
 	CHECK(mem != NULL && (uintptr_t)mem % ARENA_UNIT == 0);
@@ -100,12 +111,48 @@ static uint32_t carve(struct arena *a, struct size_class c)
 	return ref;
 }
 
+/* Put @units from @ref on onto the free lists, in blocks that are as large as they can be. */
+static void push_rest(struct arena *a, uint32_t ref, uint32_t units)
+{
+	while (units > 0) {
+		struct size_class c = class_of((size_t)units * ARENA_UNIT);
+		if (c.units > units)
+			c = (struct size_class){c.index - 1, class_units(c.index - 1)};
+		if (c.units % 2 == 0 && ref % 2 != 0)
+			c = class_of(ARENA_UNIT);
+		push_free(a, ref, c);
+		ref += c.units;
+		units -= c.units;
+	}
+}
+
+/* From the smallest free block that is larger. Else a class that has once used up the range would
+ * keep it for good. */
+__attribute__((cold, noinline)) static uint32_t cut(struct arena *a, struct size_class c)
+{
+	uint32_t from = c.index + 1;
+	while (from < ARENA_CLASSES && a->free[from] == 0)
+		from++;
+	if (from == ARENA_CLASSES)
+		return 0;
+	uint32_t first = a->free[from], units = class_units(from);
+	const uint32_t *block = arena_at(a, first);
+	unpoison(block, (size_t)units * ARENA_UNIT);
+	a->free[from] = *block;
+	uint32_t skipped = c.units % 2 == 0 ? first % 2 : 0;
+	push_rest(a, first, skipped);
+	push_rest(a, first + skipped + c.units, units - skipped - c.units);
+	return first + skipped;
+}
+
 uint32_t arena_alloc(struct arena *a, size_t bytes)
 {
 	struct size_class c = class_of(bytes);
 	uint32_t ref = a->free[c.index];
 	if (ref == 0) {
 		ref = carve(a, c);
+		if (ref == 0)
+			ref = cut(a, c);
 		if (ref == 0)
 			return 0;
 		/* The range may have been somebody's before, poison included. */
@@ -135,17 +182,6 @@ void arena_free(struct arena *a, uint32_t ref, size_t bytes)
 size_t arena_block_bytes(size_t bytes)
 {
 	return (size_t)class_of(bytes).units * ARENA_UNIT;
-}
-
-static uint32_t class_units(uint32_t index)
-{
-	if (index < MIDDLE_FIRST)
-		return index + 1;
-	uint32_t per_doubling = index < COARSE_FIRST ? 8 : 4;
-	uint32_t nth = index < COARSE_FIRST ? index - MIDDLE_FIRST : index - COARSE_FIRST;
-	uint32_t base = index < COARSE_FIRST ? FINE_MAX : MIDDLE_MAX;
-	base <<= nth / per_doubling;
-	return (base + base / per_doubling * (nth % per_doubling + 1)) / ARENA_UNIT;
 }
 
 void arena_validate(const struct arena *a)

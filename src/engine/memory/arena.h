@@ -2,7 +2,8 @@
  *
  * A reference counts units of ARENA_UNIT bytes from the base; 0 is none. Blocks are taken from a
  * per-class free list or from the untouched end of the range, so memory is committed as needed and
- * never moved. No malloc; O(1). Blocks of an even number of units are aligned to two units, so that
+ * never moved. When the end is used up, larger free blocks are cut; none are joined.
+ * No malloc; O(1). Blocks of an even number of units are aligned to two units, so that
  * in a cache-line aligned range a 64-byte block is one line; the first two units are never used.
  * Classes: every multiple of 32 up to 512, then 8 steps per doubling up to 4096, then 4.
  * Owner: the shard thread. */
@@ -28,7 +29,7 @@ struct arena {
 /* @mem: ARENA_UNIT-aligned. At most 2^31 units are used. */
 void arena_init(struct arena *a, void *mem, size_t bytes);
 
-/* A block of at least @bytes (1..ARENA_BLOCK_MAX); 0 when the range is used up. */
+/* A block of at least @bytes (1..ARENA_BLOCK_MAX); 0 when no free one is large enough. */
 uint32_t arena_alloc(struct arena *a, size_t bytes);
 /* @bytes as given to arena_alloc, or any size of the same class. */
 void arena_free(struct arena *a, uint32_t ref, size_t bytes);
