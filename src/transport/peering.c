@@ -76,7 +76,7 @@ static void dial(struct peering *p, struct target *t, uint16_t link)
 		.at_hint = t->at_hint,
 		.node = t->node,
 		.link = link,
-		.deadline = peering_mclk(p) + target_connect_ms(p, t) * MS};
+		.deadline = peering_mclk(p) + target_connect_ms(t) * MS};
 	(void)snprintf(c->addr, sizeof c->addr, "%.63s", target_address(t));
 	sock_set_nonblocking(fd);
 	t->dials[link].state = DIAL_RUNNING;

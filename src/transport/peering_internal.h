@@ -15,6 +15,7 @@
 enum {
 	CONNS_MAX = PEERING_IN_MAX + PEERING_OUT_MAX,
 	HANDSHAKE_MS = 5000,
+	SHORT_CONNECT_MS = 1500, /* enough for a far node, or for one SYN that is lost */
 	BACKOFF_MIN_MS = 100,
 	ACCEPTS_PER_TURN = 16,
 	ACCEPT_PAUSE_MS = 100, /* after accept() ran out of something: poll would spin */
@@ -138,7 +139,7 @@ struct target *target_of(struct peering *p, uint8_t node);
 bool target_dialable(const struct peering *p, const struct target *t, unsigned link);
 const char *target_address(const struct target *t);
 /* How long a dial waits for the machine at that address to answer. */
-uint32_t target_connect_ms(const struct peering *p, const struct target *t);
+uint32_t target_connect_ms(const struct target *t);
 /* Try again in about the back-off, spread over its upper half so that nodes do not meet in step. */
 void target_dial_later(struct peering *p, struct dial *d);
 /* If this node has moved and the target would not learn of it, its next dial says so. */

@@ -55,9 +55,9 @@ const char *target_address(const struct target *t)
 }
 
 /* A machine that is gone says nothing, and the node may be back at the other address meanwhile. */
-uint32_t target_connect_ms(const struct peering *p, const struct target *t)
+uint32_t target_connect_ms(const struct target *t)
 {
-	return t->hint[0] != '\0' ? backoff_max_ms(p) : HANDSHAKE_MS;
+	return t->hint[0] != '\0' ? SHORT_CONNECT_MS : HANDSHAKE_MS;
 }
 
 void target_try_other(struct target *t)

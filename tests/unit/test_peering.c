@@ -589,13 +589,14 @@ static void absent_master_is_dialled_once_in_an_attempt_time(void **state)
 
 /* Danger: a dial waits 5 s at an address that the master has left. That master is active again
  * at its other address before this node dials it there. */
-static void silent_address_holds_up_the_other_one_for_an_attempt_time(void **state)
+static void silent_address_soon_gives_way_to_the_other_one(void **state)
 {
 	struct conn *c = &w.peering->conns[PEERING_IN_MAX];
 	struct member *hint = &w.self.hints[w.self.n_hints++];
-	uint64_t attempt_ns = w.self.config.attempt_ms * MS;
+	uint64_t began_at = peering_mclk(w.peering);
 	int silent;
 
+	w.self.config.attempt_ms = 20; /* says nothing about the distance of a replica */
 	hint->id = 1;
 	open_port(&silent, hint->addr);
 	int queued = stranger_block(silent, hint->addr);
@@ -604,7 +605,7 @@ static void silent_address_holds_up_the_other_one_for_an_attempt_time(void **sta
 	target_try_other(target_of(w.peering, 1));
 	turn();
 	assert_string_equal(c->addr, hint->addr);
-	assert_true(c->deadline <= peering_mclk(w.peering) + attempt_ns);
+	assert_in_range(c->deadline, began_at + 1000 * MS, peering_mclk(w.peering) + 2000 * MS);
 
 	c->deadline = 0;
 	turn();
@@ -634,7 +635,7 @@ int main(void)
 		TEST(a_failed_dial_beside_a_good_one_moves_no_node),
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(absent_master_is_dialled_once_in_an_attempt_time),
-		TEST(silent_address_holds_up_the_other_one_for_an_attempt_time),
+		TEST(silent_address_soon_gives_way_to_the_other_one),
 		TEST(another_node_at_the_address_is_asked_for_one_link_only),
 		TEST(hello_of_a_dead_twin_replaces_nobody),
 		TEST(late_end_of_a_connection_ends_no_later_one),
