@@ -234,6 +234,60 @@ static void repairs_stay_within_the_memory(void **state)
 	fixture_free(f);
 }
 
+/* Danger: the same with the names of clients, where the values take no further room. */
+static void names_of_repairs_stay_within_the_memory(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, little_memory_at_third);
+	link_third(f, false);
+	for (unsigned i = 0; i < 900; i++) {
+		char key[16];
+		(void)snprintf(key, sizeof key, "k%u", i);
+		struct op_request lock = {.kind = OP_LOCK,
+			.key = bytes_str(key),
+			.value = bytes_str("v"),
+			.ttl_ms = TTL_MS,
+			.has_ttl = true,
+			.client = bytes_str(numbered("a-client-with-a-long-name:", 10000 + i))};
+		assert_int_equal(await(f, fixture_op(f, 1, lock)), OUT_OK);
+	}
+	link_third(f, true);
+	fixture_missed(f, 3);
+	fixture_run_ms(f, 8000);
+	assert_in_range(fixture_stats(f, 3).leases, 500, 900);
+	assert_true(fixture_stats(f, 3).lease_bytes <= f->node[3].cfg.max_bytes);
+	fixture_free(f);
+}
+
+/* Danger: dead copies leave room for the keys of repairs, but not for their values. They go, and
+ * the master never fetches these locks. */
+static void values_that_found_no_room_are_fetched_when_dead_copies_are_gone(void **state)
+{
+	(void)state;
+	enum { KEYS = 20 };
+	struct fixture *f = fixture_new(3, little_memory_at_third);
+	for (unsigned i = 0; i < KEYS; i++)
+		fixture_lock_ok(f, 1, numbered("old", i), long_value(), TTL_MS);
+	fixture_run_ms(f, 1500);
+	link_third(f, false);
+	for (unsigned i = 0; i < KEYS; i++) {
+		assert_int_equal(
+			await(f, fixture_release(f, 1, numbered("old", i), long_value())), OUT_OK);
+		fixture_lock_ok(f, 1, numbered("new", i), long_value(), TTL_MS);
+	}
+	fixture_run_ms(f, 5000);
+	fixture_delay_reply(f, 0, 3, MSG_READ);
+	link_third(f, true);
+	fixture_missed(f, 3);
+	for (unsigned ms = 0; ms < 1500 && fixture_stats(f, 3).memory_full == 0; ms++)
+		fixture_run_ms(f, 1);
+	assert_true(fixture_stats(f, 3).memory_full > 0);
+	fixture_let_go(f);
+	fixture_run_ms(f, 10000);
+	assert_int_equal(fixture_stats(f, 3).healed, KEYS);
+	fixture_free(f);
+}
+
 /* Locks until the memory is full, and then each one is written. Returns how many there are. */
 static unsigned fill_and_write(struct fixture *f)
 {
@@ -329,6 +383,8 @@ int main(void)
 		cmocka_unit_test(tickets_leave_room_for_locks),
 		cmocka_unit_test(repeated_releases_leave_room_for_locks),
 		cmocka_unit_test(repairs_stay_within_the_memory),
+		cmocka_unit_test(names_of_repairs_stay_within_the_memory),
+		cmocka_unit_test(values_that_found_no_room_are_fetched_when_dead_copies_are_gone),
 		cmocka_unit_test(written_locks_fit_again_after_a_restart),
 		cmocka_unit_test(longer_value_in_the_same_room_is_written),
 		cmocka_unit_test(grown_locks_leave_room_for_the_index),

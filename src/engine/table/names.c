@@ -46,7 +46,9 @@ uint32_t name_take(struct engine *e, struct bytes name)
 	if (s != NULL)
 		return refer_to(e, s->value);
 	size_t bytes = sizeof(struct name) + name.len;
-	uint32_t ref = arena_alloc(&e->table.arena, bytes);
+	bool fits =
+		budget_fits(&e->table.budgets.bytes, table_net_bytes(e) + arena_block_bytes(bytes));
+	uint32_t ref = fits ? arena_alloc(&e->table.arena, bytes) : 0;
 	if (ref == 0)
 		return 0; /* a lock without its client's name is better than none */
 	if (map_insert(&e->table.names, hash, ref) != 0) {
