@@ -373,7 +373,8 @@ static bool settle_members(struct world *w, uint64_t round)
 		all_agree(w, &t);
 	w->n = t.n_masters;
 	memcpy(w->master, t.masters, t.n_masters);
-	return true;
+	/* A SETNODES with nothing to do succeeds there, too. But each restart may take D_Q. */
+	return !epochs_stuck(w, 0);
 }
 
 void liveness_check(struct world *w)
