@@ -126,6 +126,7 @@ enum mutant {
 				     witness */
 	MUTANT_RELEASE_HASTY,     /* a RELEASE whose guard is outdated waits for no far master */
 	MUTANT_WRITE_HASTY, /* a PREPARE or ACCEPT that a rival has split waits for no far master */
+	MUTANT_LEARNER_SITS, /* a round waits for a silent master although a learner votes by now */
 	MUTANT_WITNESS_SITS, /* an ACCEPT waits for a silent witness although another master could
 				be one */
 	MUTANT_WRITE_SITS,   /* a PREPARE or ACCEPT that a rival has split waits for a silent master

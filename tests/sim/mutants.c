@@ -111,6 +111,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SHORTEN_LEAVES] = "shorten-leaves",
 	[MUTANT_RELEASE_HASTY] = "release-hasty",
 	[MUTANT_WRITE_HASTY] = "write-hasty",
+	[MUTANT_LEARNER_SITS] = "learner-sits",
 	[MUTANT_WITNESS_SITS] = "witness-sits",
 	[MUTANT_WRITE_SITS] = "write-sits",
 	[MUTANT_RELEASE_SITS] = "release-sits",

@@ -261,9 +261,48 @@ static void shortening_write_waits_for_its_witness(void **state)
 	fixture_free(f);
 }
 
+/* Master 3 loses its power as a fourth one joins, so the others vote again only after T_att. The
+ * holder asks at node @id before that, and its lease ends soon after. */
+static void renew_during_a_change(unsigned id, unsigned asks_ms, bool writes)
+{
+	enum { LEASE_MS = 1400 };
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 4, 0);
+	fixture_move_apart(f, 2);
+	fixture_run_ms(f, 3000);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, "k", "v", LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 10);
+	lose_power(f, 3);
+	fixture_config_all(f, &after);
+	fixture_run_ms(f, asks_ms);
+	uint64_t tag = writes ? fixture_update(f, id, "k", "v", "w")
+			      : fixture_extend(f, id, "k", "v", LEASE_MS);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
+/* Danger: the round has heard RESYNC from all others, and waits for the silent master alone. */
+static void extension_asks_masters_again_that_did_not_vote(void **state)
+{
+	for (unsigned ms = 300; ms <= 700; ms += 200) {
+		renew_during_a_change(1, ms, false);
+		renew_during_a_change(4, ms, false);
+	}
+}
+
+static void write_asks_masters_again_that_did_not_vote(void **state)
+{
+	for (unsigned ms = 300; ms <= 700; ms += 200) {
+		renew_during_a_change(1, ms, true);
+		renew_during_a_change(4, ms, true);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(extension_asks_masters_again_that_did_not_vote),
+		cmocka_unit_test(write_asks_masters_again_that_did_not_vote),
 		cmocka_unit_test(release_goes_on_without_a_dead_master),
 		cmocka_unit_test(release_goes_on_without_a_silent_master),
 		cmocka_unit_test(release_goes_on_whenever_the_power_fails),

@@ -42,7 +42,7 @@ void extend_start(struct engine *e, struct op *op)
 	/* Of this value there may be attempts that have failed and wait for their ABORT. */
 	if (op->adopting)
 		m->uid = op->uid;
-	round_self(e, op, m, op->t0_ns + e->attempt_ns);
+	round_self(e, op, m, round_next_look_ns(e, op));
 }
 
 static void extended(struct engine *e, struct op *op, struct ballot uid, unsigned acks)
@@ -182,8 +182,15 @@ void extend_timeout(struct engine *e, struct op *op)
 {
 	struct ballot uid = {0};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
-	if (is_half_written(e, op, uid, acks))
+	bool in_time = round_in_window(e, op) && e->now.fast_ns < op->deadline_ns;
+	if (is_half_written(e, op, uid, acks)) {
 		finish_write(e, op);
-	else
+	} else if (!in_time) {
 		refused(e, op, OUT_UNKNOWN);
+	} else if (round_hangs_on_the_silent(e, op) && round_lacks_a_voter(e, op)) {
+		op->prolonged = true; /* a silent master may have extended */
+		retry_later(e, op, acks);
+	} else {
+		op_timer(e, op, round_next_look_ns(e, op));
+	}
 }

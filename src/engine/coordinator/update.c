@@ -72,15 +72,6 @@ static bool may_shorten_with(const struct engine *e, const struct op *op, enum a
 	       (kind == ACCEPT_OWN && bytes_eq(op_value(e, op), op_new_value(e, op)));
 }
 
-/* PREPARE and ACCEPT together live in one window (protocol.md 2.1, T_att). Within it the timer
- * looks whether those who have not answered have fallen silent. */
-static uint64_t next_look_ns(const struct engine *e, const struct op *op)
-{
-	uint64_t due_ns = e->now.fast_ns + round_again_ns(e), window_ns = op->t0_ns + e->attempt_ns;
-	due_ns = due_ns < window_ns ? due_ns : window_ns;
-	return due_ns < op->deadline_ns ? due_ns : op->deadline_ns;
-}
-
 static void accept_start(struct engine *e, struct op *op, enum accept_kind kind, struct bytes value,
 	uint64_t op_id, uint64_t base_op)
 {
@@ -117,7 +108,7 @@ static void accept_start(struct engine *e, struct op *op, enum accept_kind kind,
 	m->remaining_ns = remaining_ns;
 	m->lease_ms = kind != ACCEPT_IDENTITY && op->has_ttl ? op->ttl_ms : 0;
 	send_learned(e, op, reachable & (uint16_t)~witnesses, *m);
-	round_self(e, op, m, next_look_ns(e, op));
+	round_self(e, op, m, round_next_look_ns(e, op));
 }
 
 void update_start(struct engine *e, struct op *op)
@@ -201,7 +192,7 @@ void prepare_start(struct engine *e, struct op *op)
 	m->flags = op->trial ? MSG_TRIAL : 0;
 	m->b = op->b;
 	m->op_id = op->goal == GOAL_RELEASE ? op->op_id : 0;
-	round_self(e, op, m, next_look_ns(e, op));
+	round_self(e, op, m, round_next_look_ns(e, op));
 }
 
 static const struct answer *highest_promise(
@@ -405,17 +396,15 @@ static bool shortens_once(const struct engine *e, const struct op *op)
 	       !may_shorten_with(e, op, ACCEPT_OWN);
 }
 
-/* Only silent masters could still decide this round. A next one can do without them if a rival was
- * in the way, or if another master can be a witness. */
+/* A next round can do without the silent masters if a rival was in the way, or if another master
+ * can be a witness. */
 static bool leave_the_silent(struct engine *e, struct op *op)
 {
-	uint16_t there = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
-	if (round_is_awaited(e, op) || count_bits(there) < e->masters.majority ||
-		shortens_once(e, op))
+	if (!round_hangs_on_the_silent(e, op) || shortens_once(e, op))
 		return false;
 	if (resume_release(e, op))
 		return true;
-	if (!meets_a_rival(e, op) && (there & ~op->asked) == 0)
+	if (!meets_a_rival(e, op) && !round_lacks_a_voter(e, op))
 		return false;
 	retry_in_turn(e, op);
 	return true;
@@ -566,5 +555,5 @@ void prepare_timeout(struct engine *e, struct op *op)
 	else if (round_best_uid(e, op, VERDICT_PROMISE, &uid) >= e->masters.majority)
 		prepared(e, op, uid);
 	else if (!leave_the_silent(e, op))
-		op_timer(e, op, next_look_ns(e, op));
+		op_timer(e, op, round_next_look_ns(e, op));
 }

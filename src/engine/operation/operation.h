@@ -109,6 +109,13 @@ bool round_put_off(struct engine *e, struct op *op, uint16_t mask);
 void round_retry_later(struct engine *e, struct op *op);
 /* True: all have answered, and masters that could not vote may do so in a moment. */
 bool round_is_early(const struct engine *e, const struct op *op);
+/* True: only silent masters could still answer, and the others are a majority. */
+bool round_hangs_on_the_silent(const struct engine *e, const struct op *op);
+/* True: a master that is not silent was not asked, or did not vote. It may in the next round. */
+bool round_lacks_a_voter(const struct engine *e, const struct op *op);
+/* When to look whether the masters that have not answered have fallen silent. It is within the
+ * window of the round; PREPARE and ACCEPT have one together (protocol.md 2.1, T_att). */
+uint64_t round_next_look_ns(const struct engine *e, const struct op *op);
 /* T_again: what the next holder depends on is sent again after so long without an answer. */
 uint64_t round_again_ns(const struct engine *e);
 /* Without a round trip it is REPEAT_MS, and this much more for the work that the thread has. */

@@ -234,6 +234,29 @@ bool round_is_awaited(const struct engine *e, const struct op *op)
 	return (there & ~(op->answered | masters_silent(e))) != 0;
 }
 
+static uint16_t not_silent(const struct engine *e, const struct op *op)
+{
+	return masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
+}
+
+bool round_hangs_on_the_silent(const struct engine *e, const struct op *op)
+{
+	return !round_is_awaited(e, op) && count_bits(not_silent(e, op)) >= e->masters.majority;
+}
+
+bool round_lacks_a_voter(const struct engine *e, const struct op *op)
+{
+	if (round_count(e, op, VERDICT_RESYNC) > 0)
+		return true;
+	return (not_silent(e, op) & ~op->asked) != 0;
+}
+
+uint64_t round_next_look_ns(const struct engine *e, const struct op *op)
+{
+	uint64_t due_ns = at_most(e->now.fast_ns + round_again_ns(e), op->t0_ns + e->attempt_ns);
+	return at_most(due_ns, op->deadline_ns);
+}
+
 unsigned round_count(const struct engine *e, const struct op *op, uint8_t verdict)
 {
 	unsigned n = 0;
