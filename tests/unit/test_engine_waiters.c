@@ -515,7 +515,6 @@ static void test_quarantine_votes_nothing(void **state)
 	struct engine_stats s = fixture_stats(f, 2);
 	assert_int_equal(s.leases + s.promises + s.tombstones, 0);
 	fixture_activate(f, 2, 0);
-	fixture_run_ms(f, 1001); /* the extension has renewed the promise of master 1 to the last */
 	fixture_lock_ok(f, 1, "k", "y", 1000);
 	fixture_free(f);
 }

@@ -298,9 +298,24 @@ static void write_asks_masters_again_that_did_not_vote(void **state)
 	}
 }
 
+/* Danger: the far master passes for silent, and the round begins anew just before its answer. */
+static void extension_beside_a_restart_waits_for_a_far_master(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "v", LONG_LEASE_MS);
+	fixture_run_ms(f, 3000);
+	f->way_ms[1][3] = f->way_ms[3][1] = 225;
+	fixture_crash(f, 2);
+	fixture_restart(f, 2);
+	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "v", LONG_LEASE_MS)), OUT_OK);
+	assert_int_equal(fixture_stats(f, 1).retries, 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(extension_beside_a_restart_waits_for_a_far_master),
 		cmocka_unit_test(extension_asks_masters_again_that_did_not_vote),
 		cmocka_unit_test(write_asks_masters_again_that_did_not_vote),
 		cmocka_unit_test(release_goes_on_without_a_dead_master),

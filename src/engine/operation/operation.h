@@ -111,7 +111,8 @@ void round_retry_later(struct engine *e, struct op *op);
 bool round_is_early(const struct engine *e, const struct op *op);
 /* True: only silent masters could still answer, and the others are a majority. */
 bool round_hangs_on_the_silent(const struct engine *e, const struct op *op);
-/* True: a master that is not silent was not asked, or did not vote. It may in the next round. */
+/* True: a master that is not silent was not asked, or has said RESYNC after a change of the
+ * masters. It may vote in the next round. */
 bool round_lacks_a_voter(const struct engine *e, const struct op *op);
 /* When to look whether the masters that have not answered have fallen silent. It is within the
  * window of the round; PREPARE and ACCEPT have one together (protocol.md 2.1, T_att). */

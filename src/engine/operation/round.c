@@ -8,6 +8,7 @@ enum {
 	REPEAT_RTTS = 4,
 	LEARNED_PATIENCE = 3, /* 100 ms, and four round trips */
 	PATIENCE_MAX = 16,    /* beyond any attempt-time */
+	CHANGE_ATTEMPTS = 5,  /* times T_att: learning may wait for a silent master for four */
 };
 
 uint64_t repeat_load_ns(const struct engine *e)
@@ -244,9 +245,16 @@ bool round_hangs_on_the_silent(const struct engine *e, const struct op *op)
 	return !round_is_awaited(e, op) && count_bits(not_silent(e, op)) >= e->masters.majority;
 }
 
+/* Beside a master that has restarted, one that seems silent is more likely far than gone. */
+static bool follows_a_change(const struct engine *e)
+{
+	return e->masters.configs != 0 &&
+	       e->now.fast_ns - e->masters.changed_fast_ns < CHANGE_ATTEMPTS * e->attempt_ns;
+}
+
 bool round_lacks_a_voter(const struct engine *e, const struct op *op)
 {
-	if (round_count(e, op, VERDICT_RESYNC) > 0)
+	if (follows_a_change(e) && round_count(e, op, VERDICT_RESYNC) > 0)
 		return true;
 	return (not_silent(e, op) & ~op->asked) != 0;
 }
