@@ -24,7 +24,7 @@ enum {
 
 static int64_t next_time(const struct locker_client *c)
 {
-	if (!list_empty(&c->callbacks))
+	if (!list_empty(&c->callbacks) || c->dead)
 		return c->now_ns;
 	return c->timers.n > 0 ? c->timers.at[1]->at_ns : NEVER_NS;
 }
@@ -279,6 +279,7 @@ void client_wait(struct locker_client *c, const bool *done, pthread_cond_t *own)
 		flush_all(c);
 		if (!*done)
 			drive(c, -1);
+		conn_free_dead(c);
 		stop_driving(c);
 	}
 }

@@ -314,9 +314,43 @@ static void test_answer_wakes_only_its_own_caller(void **state)
 	assert_true(sleeps < CALLS / 4);
 }
 
+static bool has_dead_connections(void)
+{
+	pthread_mutex_lock(&client->mutex);
+	bool has = client->dead != NULL;
+	pthread_mutex_unlock(&client->mutex);
+	return has;
+}
+
+/* Danger: while the kernel refuses every dial, each blocking call leaves a connection behind. */
+static void test_calls_that_cannot_dial_keep_no_memory(void **state)
+{
+	const struct locker_command read = {.verb = LOCKER_READ, .key = locker_text("k")};
+	struct locker_reply reply;
+	struct rlimit files;
+
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+	for (int own_loop = 0; own_loop < 2; own_loop++) {
+		struct locker_client_options options = {
+			.nodes = "127.0.0.1:1", .own_loop = own_loop};
+		assert_int_equal(locker_client_new(&options, &client), LOCKER_OK);
+		assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, files.rlim_max}), 0);
+		unsigned refused = 0;
+		for (int i = 0; i < 100; i++)
+			refused += locker_call(client, &read, &reply) == LOCKER_MEMORY;
+		assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+		assert_int_equal(refused, 100);
+		for (int ms = 0; ms < 10000 && has_dead_connections(); ms++)
+			(void)usleep(1000);
+		assert_false(has_dead_connections());
+		assert_int_equal(locker_client_free(client), LOCKER_OK);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_calls_that_cannot_dial_keep_no_memory),
 		cmocka_unit_test(test_threads_with_the_clients_own),
 		cmocka_unit_test(test_threads_that_drive_in_turn),
 		cmocka_unit_test(test_answer_wakes_only_its_own_caller),
