@@ -65,6 +65,7 @@ struct shard_thread {
 	size_t map_bytes;
 	uint8_t *paged[ENGINE_GROWS]; /* the kernel has given the engine memory up to there */
 	void (*shard_work)(void *self);
+	bool last_turn; /* it has seen `stop`, and reads its mail once more */
 	bool stopping;
 	_Atomic bool stop;  /* set by the control thread, with a wake */
 	_Atomic bool ended; /* io_run() has returned; what follows is read after it */

@@ -64,10 +64,16 @@ static void work_or_stop(void *self)
 	t->shard_work(self);
 	note_refusals(t);
 	page_ahead(t);
-	if (!t->stopping && atomic_load_explicit(&t->stop, memory_order_acquire)) {
-		t->stopping = true;
-		io_stop(t->io);
+	if (t->stopping || !atomic_load_explicit(&t->stop, memory_order_acquire))
+		return;
+	/* Another thread's last messages for this one's links may have come during this turn. */
+	if (!t->last_turn) {
+		t->last_turn = true;
+		node_wake(t->node, (unsigned)(t - t->node->threads));
+		return;
 	}
+	t->stopping = true;
+	io_stop(t->io);
 }
 
 static uint32_t share(uint32_t total, uint32_t threads)
