@@ -232,10 +232,11 @@ enum run fail_in_flight(struct request *rq)
 	return RUN_DONE;
 }
 
-/* What a client calls a wait of its connection: never used twice while a call is remembered. */
+/* What a client calls a wait of its connection: never used twice while a call is remembered. Like a
+ * token, it stays exact in a double. */
 static uint64_t async_id(const struct call *call)
 {
-	return (uint64_t)(call->generation & INT32_MAX) << CALL_INDEX_BITS | call->index;
+	return ((uint64_t)call->generation << CALL_INDEX_BITS | call->index) & BALLOT_MAX;
 }
 
 static struct call *call_of_id(const struct clients *c, const struct client_conn *conn, uint64_t id)
@@ -357,7 +358,10 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 		return fail_in_flight(rq);
 	call->note = options.note != NULL ? strdup(options.note) : NULL;
 	if ((options.note != NULL && call->note == NULL) || !pending_push(conn, &call->slot)) {
+		uint64_t tag = call_tag(s, call);
 		call_free(rq->c, call);
+		if (at_once && waits) /* the engine has it already */
+			op_cancel(s, shard, tag);
 		client_out_of_memory(s, conn);
 		return RUN_PENDING;
 	}

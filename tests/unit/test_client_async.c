@@ -299,9 +299,31 @@ static void test_async_lines_per_connection_are_limited(void **state)
 	conn->lines = 1;
 }
 
+/* Danger: after some hours of load a client that keeps numbers as doubles rounds the id. Its CANCEL
+ * is told that the wait is over, and the key is granted to nobody. */
+static void test_async_id_fits_a_double(void **state)
+{
+	(void)state;
+	struct wire *x = dial_resp3(0);
+	char cancel[40];
+	w.defer = true;
+	(void)stand(x, "LOCK first v 100 WAIT 1000 ASYNC");
+	forget(x);
+	for (unsigned i = 1; i < CALLS_CHUNK; i++)
+		w.sh[0].clients->chunks[0][i].generation = UINT32_MAX - 1;
+	long long id = stand(x, "LOCK second v 100 WAIT 1000 ASYNC");
+	forget(x);
+	assert_in_range(id, UINT64_C(1) << 52, BALLOT_MAX);
+	(void)snprintf(cancel, sizeof cancel, "CANCEL %lld", id);
+	say(x, cancel);
+	expect(x, ":1\r\n");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			test_async_id_fits_a_double, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(
 			test_async_answers_come_as_pushes, world_setup, world_teardown),
 		cmocka_unit_test_setup_teardown(

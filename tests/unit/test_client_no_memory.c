@@ -1,0 +1,43 @@
+/* The node finds no memory in the middle of a command. The program is linked with --wrap=calloc. */
+#include "client_world.h"
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+void *__real_calloc(size_t n, size_t bytes);
+void *__wrap_calloc(size_t n, size_t bytes);
+
+static bool has_no_memory;
+
+void *__wrap_calloc(size_t n, size_t bytes)
+{
+	return has_no_memory ? NULL : __real_calloc(n, bytes);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+/* Danger: the engine has queued the waiter already. It later grants the key, waits for a receipt
+ * that nobody sends, and all other clients of the node wait behind it. */
+static void wait_without_room_for_its_reply_is_cancelled(void **state)
+{
+	(void)state;
+	const char *key = key_of(0, "k");
+	struct wire *first = dial(0), *second = dial(0);
+	w.defer = true;
+	say(first, with("LOCK $ v 100 WAIT 1000", key));
+
+	has_no_memory = true;
+	say(second, with("LOCK $ w 100 WAIT 1000", key));
+	has_no_memory = false;
+	turns(2);
+	assert_false(second->open);
+	assert_int_equal(w.n_ops, 2);
+	assert_int_equal(w.cancelled, 1);
+	assert_int_equal(w.cancel_tag, w.ops[1].op.tag);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			wait_without_room_for_its_reply_is_cancelled, world_setup, world_teardown),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
