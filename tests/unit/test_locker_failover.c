@@ -197,7 +197,7 @@ static void least_time_is_set_again_behind_the_second_extension(void **state)
  */
 static void least_time_is_set_again_on_a_retired_connection(void **state)
 {
-	locker_lock_hold_at_least(lock, 2 * TTL_MS);
+	locker_lock_hold_at_least(lock, INT64_C(2) * TTL_MS);
 	struct both asked = extend_at_both_nodes();
 	answer(asked.first, GRANT("7", "60000"));
 	struct locker_lock *other = take("other");
