@@ -52,7 +52,7 @@ void exchange_end(struct peering *p, struct conn *c)
 {
 	drop(c);
 	if (conn_is_out(p, c))
-		target_dial_next(p, target_of(p, c->node), c->link);
+		target_dial_next(p, target_of(p, c->node), c->link, c->at_hint);
 }
 
 void exchange_repeat(struct peering *p, struct conn *c)

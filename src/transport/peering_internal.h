@@ -146,8 +146,8 @@ void target_dial_later(struct peering *p, struct dial *d);
 void target_tell_move(const struct peering *p, struct target *t);
 void target_try_other(struct target *t);
 void target_forget_name(struct target *t);
-/* A dial has come to nothing: the next one goes to the next address. */
-void target_dial_next(struct peering *p, struct target *t, unsigned link);
+/* A dial has come to nothing: the next one goes to the next address. @at_hint: where it went. */
+void target_dial_next(struct peering *p, struct target *t, unsigned link, bool at_hint);
 /* The next one is plain, comes soon, and goes to the same address. */
 void target_dial_plain(struct peering *p, struct target *t, unsigned link);
 /* Once an outage. */

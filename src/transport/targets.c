@@ -68,14 +68,15 @@ void target_try_other(struct target *t)
 	target_forget_name(t);
 }
 
-void target_dial_next(struct peering *p, struct target *t, unsigned link)
+void target_dial_next(struct peering *p, struct target *t, unsigned link, bool at_hint)
 {
 	struct dial *d = &t->dials[link];
 	t->plain = false;
 	/* Both have their turn before the next one of a name. */
-	d->tries += t->hint[0] == '\0' || t->at_hint;
+	d->tries += t->hint[0] == '\0' || at_hint;
 	target_dial_later(p, d);
-	target_try_other(t);
+	if (at_hint == t->at_hint) /* else another link has failed there already */
+		target_try_other(t);
 }
 
 void target_say_absent(struct target *t, const char *why)

@@ -621,6 +621,17 @@ static void silent_address_soon_gives_way_to_the_other_one(void **state)
 	(void)close(silent);
 }
 
+/* Danger: each of two links turns to the other address, and so both dial the silent one again. */
+static void links_that_fail_together_leave_their_address(void **state)
+{
+	struct target *t = target_of(w.peering, 1);
+	(void)snprintf(t->hint, sizeof t->hint, "127.0.0.1:1");
+	t->at_hint = true;
+	target_dial_next(w.peering, t, 1, true);
+	target_dial_next(w.peering, t, 2, true);
+	assert_string_equal(target_address(t), w.other_addr);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -636,6 +647,7 @@ int main(void)
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(absent_master_is_dialled_once_in_an_attempt_time),
 		TEST(silent_address_soon_gives_way_to_the_other_one),
+		TEST(links_that_fail_together_leave_their_address),
 		TEST(another_node_at_the_address_is_asked_for_one_link_only),
 		TEST(hello_of_a_dead_twin_replaces_nobody),
 		TEST(late_end_of_a_connection_ends_no_later_one),
