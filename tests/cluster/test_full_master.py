@@ -38,7 +38,7 @@ class FullMaster(TestCase):
 
     def test_it_takes_its_updated_locks_back_after_a_crash(self) -> None:
         """Danger: what the updates have added to the entries leaves no room for them, and it never votes again."""
-        with Cluster(3, threads=4, max_memory="2M", max_lease=LEASE_MS, attempt_time=500, **PATIENT) as cluster:
+        with Cluster(3, threads=4, max_memory="2M", max_lease=LEASE_MS, attempt_time=2000, **PATIENT) as cluster:
             cluster.wait_active()
             with cluster[1].client() as client:
                 held = fill(client)
