@@ -299,17 +299,27 @@ static void write_asks_masters_again_that_did_not_vote(void **state)
 }
 
 /* Danger: the far master passes for silent, and the round begins anew just before its answer. */
-static void extension_beside_a_restart_waits_for_a_far_master(void **state)
+static void extend_beside_a_restart(bool is_back)
 {
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "v", LONG_LEASE_MS);
 	fixture_run_ms(f, 3000);
 	f->way_ms[1][3] = f->way_ms[3][1] = 225;
 	fixture_crash(f, 2);
-	fixture_restart(f, 2);
-	assert_int_equal(fixture_await(f, fixture_extend(f, 1, "k", "v", LONG_LEASE_MS)), OUT_OK);
+	if (is_back)
+		fixture_restart(f, 2);
+	uint64_t extend = fixture_extend(f, 1, "k", "v", LONG_LEASE_MS);
+	if (!is_back)
+		fixture_restart(f, 2);
+	assert_int_equal(fixture_await(f, extend), OUT_OK);
 	assert_int_equal(fixture_stats(f, 1).retries, 0);
 	fixture_free(f);
+}
+
+static void extension_beside_a_restart_waits_for_a_far_master(void **state)
+{
+	extend_beside_a_restart(true);
+	extend_beside_a_restart(false);
 }
 
 int main(void)

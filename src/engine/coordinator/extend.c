@@ -187,7 +187,8 @@ void extend_timeout(struct engine *e, struct op *op)
 		finish_write(e, op);
 	} else if (!in_time) {
 		refused(e, op, OUT_UNKNOWN);
-	} else if (round_hangs_on_the_silent(e, op) && round_lacks_a_voter(e, op)) {
+	} else if (round_follows_a_change(e) && round_hangs_on_the_silent(e, op) &&
+		   round_lacks_a_voter(e, op)) {
 		op->prolonged = true; /* a silent master may have extended */
 		retry_later(e, op, acks);
 	} else {

@@ -111,6 +111,9 @@ void round_retry_later(struct engine *e, struct op *op);
 bool round_is_early(const struct engine *e, const struct op *op);
 /* True: only silent masters could still answer, and the others are a majority. */
 bool round_hangs_on_the_silent(const struct engine *e, const struct op *op);
+/* True while the masters may still be learning after a change. Beside one that has only restarted,
+ * a master that seems silent is more likely far than gone. */
+bool round_follows_a_change(const struct engine *e);
 /* True: a master that is not silent was not asked, or has said RESYNC after a change of the
  * masters. It may vote in the next round. */
 bool round_lacks_a_voter(const struct engine *e, const struct op *op);

@@ -245,16 +245,15 @@ bool round_hangs_on_the_silent(const struct engine *e, const struct op *op)
 	return !round_is_awaited(e, op) && count_bits(not_silent(e, op)) >= e->masters.majority;
 }
 
-/* Beside a master that has restarted, one that seems silent is more likely far than gone. */
-static bool follows_a_change(const struct engine *e)
+bool round_follows_a_change(const struct engine *e)
 {
-	return e->masters.configs != 0 &&
-	       e->now.fast_ns - e->masters.changed_fast_ns < CHANGE_ATTEMPTS * e->attempt_ns;
+	return e->masters.configs != 0 && e->masters.changed &&
+	       e->now.slow_ns < e->masters.changed_ns + CHANGE_ATTEMPTS * e->attempt_ns;
 }
 
 bool round_lacks_a_voter(const struct engine *e, const struct op *op)
 {
-	if (follows_a_change(e) && round_count(e, op, VERDICT_RESYNC) > 0)
+	if (round_follows_a_change(e) && round_count(e, op, VERDICT_RESYNC) > 0)
 		return true;
 	return (not_silent(e, op) & ~op->asked) != 0;
 }
