@@ -208,6 +208,7 @@ unit_tests = [
     ['locker_crowds', files('test_locker_crowds.c'), [fake_node, liblocker_inside_dep]],
     ['locker_observer', files('test_locker_observer.c'), [fake_node, liblocker_inside_dep]],
     ['locker_lock', files('test_locker_lock.c'), [fake_node, liblocker_inside_dep]],
+    ['locker_at_least', files('test_locker_at_least.c'), [fake_node, liblocker_inside_dep]],
     ['locker_long_wait', files('test_locker_long_wait.c'), [fake_node, liblocker_inside_dep]],
     ['locker_failover', files('test_locker_failover.c'), [fake_node, liblocker_inside_dep]],
     ['locker_borrow', files('test_locker_borrow.c'), [fake_node, liblocker_inside_dep]],
@@ -263,7 +264,7 @@ if openssl.found()
         suite: 'unit', timeout: 120, depends: certs, env: {'LOCKER_TEST_CERTS': meson.current_build_dir()})
 endif
 # What fake_node.c plays is the same by TLS.
-by_tls = openssl.found() ? ['locker_ask', 'locker_borrow', 'locker_crowds', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_long_wait', 'locker_observer', 'locker_update'] : []
+by_tls = openssl.found() ? ['locker_ask', 'locker_at_least', 'locker_borrow', 'locker_crowds', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_long_wait', 'locker_observer', 'locker_update'] : []
 # A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
 computing = ['arena', 'engine_peek', 'follow_random', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 # They compute for long, and read no clock: tools/test runs them while real nodes sleep.

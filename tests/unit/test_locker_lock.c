@@ -1,63 +1,8 @@
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
-#include "fake_node.h"
-
-static struct fake_world world;
-static struct locker_lock *lock;
-static struct heard heard;
-static struct {
-	unsigned at_risk, gone;
-	enum locker_outcome reason;
-	bool valid; /* as locker_lock_valid() said inside the callback */
-} events;
-
-static void event_fn(
-	void *context, struct locker_lock *l, enum locker_event event, enum locker_outcome reason)
-{
-	events.at_risk += event == LOCKER_AT_RISK;
-	events.gone += event == LOCKER_GONE;
-	events.reason = reason;
-	events.valid = locker_lock_valid(l);
-}
-
-static void make_lock(bool extend, const char *value)
-{
-	struct locker_lock_options options = {.key = locker_text("k"),
-		.value = locker_text(value),
-		.ttl_ms = 900,
-		.extend = extend,
-		.on_event = event_fn};
-
-	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
-}
-
-static int setup(void **state)
-{
-	memset(&events, 0, sizeof events);
-	heard = (struct heard){0};
-	world_open(&world, (struct locker_client_options){.value_prefix = "p-"});
-	make_lock(true, "v");
-	return 0;
-}
-
-static int teardown(void **state)
-{
-	locker_lock_free(lock);
-	world_close(&world);
-	return 0;
-}
-
-static void remake(bool extend, const char *value)
-{
-	locker_lock_free(lock);
-	make_lock(extend, value);
-}
+#include "lock_fixture.h"
 
 static void acquire(void)
 {
@@ -434,157 +379,6 @@ static int loop_wakes(void)
 	return poll(&p, 1, 0);
 }
 
-static void acquire_for(int64_t at_least_ms, const char *text, const char *grant)
-{
-	heard.calls = 0;
-	locker_lock_hold_at_least(lock, at_least_ms);
-	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect(&world, 0, text), grant);
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-}
-
-static void test_lock_held_at_least_is_left_to_its_end(void **state)
-{
-	acquire_for(5000, "LOCK k v 5000", GRANT("7", "4990"));
-	/* The lease is long enough, but only an extension finds out that the lock was broken. */
-	world_pass(&world, 300);
-	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
-	world_settle(&world);
-	assert_int_equal(locker_lock_remaining_ms(lock), 4690);
-	world_expect_nothing(&world);
-	heard.calls = 0;
-	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	assert_false(locker_lock_valid(lock));
-	world_pass(&world, 2000);
-	world_expect_nothing(&world);
-	assert_int_equal(events.at_risk + events.gone, 0);
-
-	acquire_for(5000, "LOCK k v 5000", GRANT("8", "4990"));
-	locker_lock_free(lock);
-	world_expect_nothing(&world);
-	make_lock(true, "v");
-}
-
-/* A lease that is longer than that ends when the time is over. */
-static void test_lock_held_at_least_is_shortened(void **state)
-{
-	char want[160], value[64] = "";
-
-	for (int freed = 0; freed < 2; freed++) {
-		remake(true, NULL);
-		locker_lock_hold_at_least(lock, 300);
-		heard.calls = 0;
-		assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-		world_answer(&world, world_expect_start(&world, 0, "LOCK k p-"), GRANT("7", "899"));
-		assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-		(void)locker_lock_value(lock, value, sizeof value);
-		world_pass(&world, 100);
-		if (freed) {
-			locker_lock_free(lock);
-			make_lock(true, "v");
-		} else {
-			heard.calls = 0;
-			assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
-			assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-		}
-		(void)snprintf(want, sizeof want, "SET k %s IFEQ %s PX 200", value, value);
-		world_answer(&world, world_expect(&world, 0, want), freed ? "_\r\n" : "+OK\r\n");
-		world_expect_nothing(&world);
-	}
-
-	/* Others may have the same value, and the request may come late. */
-	remake(true, NULL);
-	locker_lock_hold_at_least(lock, 300);
-	heard.calls = 0;
-	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect_start(&world, 0, "LOCK k p-"), GRANT("7", "899"));
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	heard.calls = 0;
-	assert_int_equal(locker_update_async(lock, locker_text("w"), heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect_start(&world, 0, "UPDATE k p-"), GRANT("7", "899"));
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	remake(true, "v");
-	world_expect_nothing(&world);
-	acquire_for(300, "LOCK k v 900", GRANT("8", "899"));
-	heard.calls = 0;
-	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	world_expect_nothing(&world);
-}
-
-/* Danger: the lease that was confirmed is short enough, but the one under way is not. */
-static void test_lock_left_during_a_long_extension_is_shortened(void **state)
-{
-	remake(false, NULL);
-	locker_lock_hold_at_least(lock, 900);
-	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect_start(&world, 0, "LOCK k p-"), GRANT("7", "899"));
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	assert_int_equal(locker_extend_async(lock, 60000, heard_fn, &heard), LOCKER_OK);
-	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k p-");
-	remake(false, "v");
-	world_answer(&world, extend, GRANT("7", "59000"));
-	(void)world_expect_start(&world, 0, "SET k p-");
-}
-
-/* Danger: the extension that has had no answer keeps the key for a lease beyond that time. */
-static void test_lock_lost_within_its_least_time_is_shortened(void **state)
-{
-	remake(false, NULL);
-	locker_lock_hold_at_least(lock, 1000);
-	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, world_expect_start(&world, 0, "LOCK k p-"), GRANT("7", "900"));
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-	world_pass(&world, 890);
-	assert_int_equal(locker_extend_async(lock, 60000, heard_fn, &heard), LOCKER_OK);
-	struct fake_command *extend = world_expect_start(&world, 0, "EXTEND k p-");
-	world_pass(&world, 20);
-	world_settle(&world);
-	assert_int_equal(events.gone, 1);
-	world_answer(&world, extend, GRANT("7", "59000"));
-	(void)world_expect_start(&world, 0, "SET k p-");
-}
-
-static void test_lock_held_long_enough_is_released(void **state)
-{
-	acquire_for(1000, "LOCK k v 1000", GRANT("7", "990"));
-	world_pass(&world, 400);
-	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
-	world_settle(&world);
-	world_pass(&world, 590);
-	struct fake_command *late = world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
-	world_pass(&world, 20);
-	heard.calls = 0;
-	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, late, GRANT("7", "899"));
-	world_answer(&world, world_expect(&world, 0, "RELEASE k v TOKEN 7"), RELEASED);
-	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
-}
-
-static void test_lock_left_while_it_is_extended(void **state)
-{
-	acquire_for(1000, "LOCK k v 1000", GRANT("7", "990"));
-	world_pass(&world, 400);
-	struct fake_command *extend = world_expect(&world, 0, "EXTEND k v 900 TOKEN 7");
-	assert_int_equal(locker_release_async(lock, heard_fn, &heard), LOCKER_OK);
-	world_answer(&world, extend, GRANT("7", "899"));
-	world_expect_nothing(&world);
-	assert_false(locker_lock_valid(lock));
-}
-
-/* The answer to an extension is read when the lease is over, and the least time is not. */
-static void test_lock_left_after_a_late_extension(void **state)
-{
-	acquire_for(1000, "LOCK k v 1000", GRANT("7", "990"));
-	world_pass(&world, 400);
-	world_answer(&world, world_expect(&world, 0, "EXTEND k v 900 TOKEN 7"), GRANT("7", "899"));
-	world.now.boot_ns += 595 * NS_PER_MS;
-	world.now.raw_ns += 595 * NS_PER_MS;
-	world_expect_nothing(&world);
-	assert_int_equal(events.gone, 1);
-}
-
 /* Two nodes are silent: a third one is asked before the lock is at risk. */
 static void test_lock_patience_leaves_time_before_the_risk(void **state)
 {
@@ -765,8 +559,6 @@ static void test_lock_misuse(void **state)
 	locker_lock_free(NULL);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -792,13 +584,6 @@ int main(void)
 		TEST(test_lock_freed_is_given_up),
 		TEST(test_lock_freed_while_it_is_taken),
 		TEST(test_lock_freed_in_its_own_callback),
-		TEST(test_lock_held_at_least_is_left_to_its_end),
-		TEST(test_lock_held_at_least_is_shortened),
-		TEST(test_lock_left_during_a_long_extension_is_shortened),
-		TEST(test_lock_lost_within_its_least_time_is_shortened),
-		TEST(test_lock_held_long_enough_is_released),
-		TEST(test_lock_left_while_it_is_extended),
-		TEST(test_lock_left_after_a_late_extension),
 		TEST(test_lock_patience_leaves_time_before_the_risk),
 		TEST(test_lock_released_where_a_node_does_not_greet),
 		TEST(test_lock_with_a_given_value_takes_up_no_earlier_grant),
