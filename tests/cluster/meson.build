@@ -20,6 +20,8 @@ endif
 foreach t : [
     ['tls_clients', 360, true, ['Changes'], not openssl.found()],
     ['run', 480, true],
+    ['elect', 360, true],
+    ['run_storm', 360, true],
     ['library', 360, true],
     ['hung_disk', 360, true],
     ['netns', 360, true, ['Changes', 'Vanished']],

@@ -1,18 +1,15 @@
 #!/usr/bin/env python3
-"""Commands that run under a lock: `locker run`, `elect`, `observe`.
+"""Commands that run under a lock: `locker run`.
 
 Who ran when is judged by one clock: the commands write lines with the time of this machine
 (CLOCK_MONOTONIC) into files, and the tests read the same clock.
 """
 import contextlib
-import json
 import os
 import pathlib
-import random
 import select
 import shlex
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -20,7 +17,7 @@ import time
 import unittest
 
 import refuse
-from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, RespError, TestCase, as_map, background, eventually,
+from harness import (LOCKER_CLI, Client, Cluster, ClusterCase, RespError, TestCase, as_map, eventually,
                      free_address, main, put_away)
 from patience import Late
 
@@ -763,171 +760,6 @@ class Failures(Runs, TestCase):
         self.cluster[1].pause()
         done = self.run_under(self.key, "--", "true")
         self.assertRun(done, 0)
-
-
-class Storm(Runs, TestCase):
-    SECONDS = int(os.environ.get("LOCKER_TEST_STORM_SECONDS", "15"))
-
-    def contend(self, diary, end):
-        """Run after run, most of them longer than the calm between two faults."""
-        statuses = []
-        while time.monotonic() < end:
-            # Those that know one node only lose what the others are granted.
-            nodes = random.choice([None, random.choice(self.cluster.nodes).address])
-            process = self.spawn("run", "storm", "--ttl", "2s", "--wait", "5s", "--timeout", "1s",
-                                 "--", *diary.command(random.uniform(0.1, 3), "stay"),
-                                 nodes=nodes)
-            self.running.append(process)
-            statuses.append(self.end(process)[0])
-        return statuses
-
-    def test_never_two_while_nodes_and_runners_are_stopped_and_killed(self):
-        seed = int.from_bytes(os.urandom(3), "big")
-        print(f"seed {seed}", file=sys.stderr)
-        random.seed(seed)
-        self.cluster = Cluster(3, attempt_time=500)
-        self.addCleanup(self.cluster.abandon)
-        self.running = []
-        diaries = [Diary(self) for _ in range(4)]
-        end = time.monotonic() + self.SECONDS
-        joins = [background(self.contend, diary, end) for diary in diaries]
-        while time.monotonic() < end:
-            time.sleep(random.uniform(0.2, 1.5))
-            alive = [p for p in self.running if p.poll() is None]
-            if random.random() < 0.6 or not alive:
-                victims = random.sample(self.cluster.nodes, random.randint(1, 3))
-                for node in victims:
-                    node.pause()
-                time.sleep(random.uniform(0.1, 3))
-                for node in victims:
-                    node.resume()
-            elif random.random() < 0.5:
-                random.choice(alive).kill()
-            else:
-                victim = random.choice(alive)
-                victim.send_signal(signal.SIGSTOP)
-                time.sleep(random.uniform(0.1, 3))
-                victim.send_signal(signal.SIGCONT)
-        statuses = [status for join in joins for status in join(60)]
-        self.assertLessEqual(set(statuses), {0, LOST, NOT_ACQUIRED, -signal.SIGKILL})
-        spans = {}
-        for diary in diaries:
-            for line in diary.lines():
-                if line[0] == "start":
-                    spans[line[2]] = [int(line[3]), float(line[1]), float(line[1])]
-                else:
-                    spans[line[2]][2] = float(line[1])
-        spans = sorted(spans.values())
-        for before, after in zip(spans, spans[1:]):
-            self.assertLess(before[2], after[1], (before, after))
-        print(f"{len(spans)} holders, {statuses.count(0)} ended by themselves, "
-              f"{statuses.count(LOST)} lost, {statuses.count(NOT_ACQUIRED)} not acquired",
-              file=sys.stderr)
-
-
-class Elections(Runs, TestCase):
-    def setUp(self):
-        self.key = self.id().split(".")[-1]
-        self.cluster = Cluster(3, attempt_time=500)
-        self.addCleanup(self.cluster.abandon)
-
-    def observe(self, *words):
-        process = self.spawn(*words, "observe", self.key)
-        os.set_blocking(process.stdout.fileno(), False)
-        seen = []
-
-        def lines():
-            more = process.stdout.read()
-            seen.append(more or b"")
-            return b"".join(seen).splitlines()
-        return process, lines
-
-    def test_three_candidates(self):
-        diary = Diary(self)
-        observer, lines = self.observe("--json")
-        plain, plain_lines = self.observe()
-        eventually(lambda: len(lines()) == 1, "nobody leads")
-        self.assertEqual(json.loads(lines()[0])["value"], None)
-        candidates = {
-            name: self.spawn("elect", self.key, "--ttl", "4s", "--id", name, "--",
-                             *diary.command(120, "end"))
-            for name in ("a", "b", "c")}
-        for turn in (1, 2, 3):
-            started = diary.wait_start(turn)
-            self.assertInTime(len(started) == turn, "an extension of the leader")
-            token = int(started[-1][3])
-
-            def leader(wanted=token):
-                rows = [json.loads(line) for line in lines()]
-                return next((row["value"] for row in rows if row["token"] == wanted), None)
-            name = eventually(leader, "the leader is observed")
-            candidates.pop(name).kill()
-        tokens = [int(line[3]) for line in diary.lines("start")]
-        self.assertEqual(tokens, sorted(set(tokens)))
-        spans = {}
-        for line in diary.lines():
-            span = spans.setdefault(line[2], [float(line[1]), 0])
-            span[1] = float(line[1])
-        spans = sorted(spans.values())
-        for (_, before), (after, _) in zip(spans, spans[1:]):
-            self.assertLess(before, after)
-        eventually(lambda: json.loads(lines()[-1])["value"] is None, "nobody leads")
-        rows = [json.loads(line) for line in lines()]
-        observed = [row["token"] for row in rows if row["token"]]
-        self.assertInTime(len(observed) == len(tokens), "each leader has time for its command")
-        self.assertEqual(observed, tokens)
-        for row in rows:
-            self.assertRegex(row["time"], r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$")
-        self.assertRegex(b"\n".join(plain_lines()), rb"(?m)^\S+Z  %d  [abc]$" % tokens[0])
-        for process in (observer, plain):
-            process.send_signal(signal.SIGINT)
-            self.assertRun(self.end(process), -signal.SIGINT)
-
-    def test_ends_with_its_command(self):
-        self.assertRun(self.end(self.spawn("elect", self.key, "--", "sh", "-c", "exit 6")), 6)
-
-    def test_campaigns_again_after_the_loss_of_a_majority(self):
-        diary = Diary(self)
-        process = self.spawn("elect", self.key, "--ttl", "2s", "--", *diary.command(120, "end"))
-        diary.wait_start()
-        for number in (2, 3):
-            self.cluster[number].pause()
-        eventually(lambda: diary.lines("signal"), "the command is told to end")
-        for number in (2, 3):
-            self.cluster[number].resume()
-        started = diary.wait_start(2)
-        self.assertLess(int(started[0][3]), int(started[1][3]))
-        process.terminate()
-        self.assertRun(self.end(process), 40)
-
-    def test_observer_goes_on_at_another_node(self):
-        _, lines = self.observe("--json", "--timeout", "1s")
-        eventually(lambda: len(lines()) == 1, "nobody leads")
-        self.cluster[1].kill()
-        with self.cluster[2].client() as client:
-            eventually(lambda: isinstance(client.cmd("LOCK", self.key, "x", 20000), (dict, list)),
-                       "granted")
-        eventually(lambda: json.loads(lines()[-1])["value"] == "x", "the change is observed")
-
-    def test_an_observer_that_nobody_hears(self):
-        words = [LOCKER_CLI, "--node", self.cluster.addresses(), "observe", self.key]
-        # As with `| head -1`. Nothing happens to the key, so it does not find out by writing.
-        with subprocess.Popen(words, stdout=subprocess.PIPE) as process:
-            try:
-                self.assertIn(b"nobody", process.stdout.readline())
-                process.stdout.close()
-                self.assertEqual(process.wait(60), -signal.SIGPIPE)
-            finally:
-                process.kill()
-        theirs, ours = socket.socketpair()  # as the pipes of Node.js and ksh are
-        with theirs, ours:
-            process = self.spawn("observe", self.key, stdout=ours)
-            self.assertIn(b"nobody", theirs.recv(4096))
-        self.assertEqual(process.wait(30), -signal.SIGPIPE)
-        with open("/dev/full", "wb") as full:
-            done = subprocess.run(words, stdout=full, stderr=subprocess.PIPE, timeout=60,
-                                  check=False)
-        self.assertIn(b"writing: No space left", done.stderr)
 
 
 if __name__ == "__main__":
