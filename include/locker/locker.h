@@ -465,7 +465,8 @@ LOCKER_API enum locker_outcome locker_update_async(
 /* Give the lock up. From the call on it is not valid, whatever comes of it, and it is extended no
  * more: an extension that is under way is waited for first. A node that does not answer is left for
  * the next one after a quarter of the lease, or later if it serves other locks meanwhile. One that
- * answers BUSY is asked up to three more times. LOCKER_LOST: was not held. */
+ * answers BUSY is asked up to three more times. LOCKER_LOST: was not held. After LOCKER_MEMORY the
+ * client may still give it back, and tells nobody. */
 LOCKER_API enum locker_outcome locker_release(struct locker_lock *lock, struct locker_reply *ret);
 LOCKER_API enum locker_outcome locker_release_async(
 	struct locker_lock *lock, locker_reply_fn fn, void *context);

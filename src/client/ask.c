@@ -9,7 +9,6 @@ struct asker {
 	bool done;
 	pthread_cond_t heard;
 	struct answer *answer;
-	enum locker_outcome outcome;
 };
 
 static void asker_done(struct locker_client *c, struct request *r, const struct locker_reply *reply)
@@ -17,7 +16,6 @@ static void asker_done(struct locker_client *c, struct request *r, const struct 
 	struct asker *asker = r->context;
 
 	asker->answer = raw_take_answer(r, reply);
-	asker->outcome = asker->answer ? reply->outcome : LOCKER_MEMORY;
 	asker->done = true;
 	client_wake(c, &asker->heard);
 }
@@ -32,10 +30,8 @@ struct listener {
 static void listener_run(struct callback *self)
 {
 	struct listener *l = container_of(self, struct listener, callback);
-	const struct locker_answer no_memory = {
-		.outcome = LOCKER_MEMORY, .node = "", .message = "out of memory"};
 
-	l->fn(l->context, l->answer ? &l->answer->seen : &no_memory);
+	l->fn(l->context, &l->answer->seen);
 	free(l->answer);
 	free(l);
 }
@@ -82,7 +78,7 @@ enum locker_outcome locker_ask(
 	if (outcome == LOCKER_OK) {
 		client_wait(client, &asker.done, &asker.heard);
 		pthread_cond_destroy(&asker.heard);
-		outcome = asker.outcome;
+		outcome = asker.answer->seen.outcome;
 	} else {
 		asker.answer = answer_new((struct bytes){0});
 	}

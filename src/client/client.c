@@ -433,8 +433,8 @@ static bool open_descriptors(struct locker_client *c)
 {
 	struct epoll_event wake_event = {.events = EPOLLIN};
 
-	c->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	c->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	c->epoll_fd = descriptor_lift(epoll_create1(EPOLL_CLOEXEC));
+	c->wake_fd = descriptor_lift(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
 	return c->epoll_fd >= 0 && c->wake_fd >= 0 &&
 	       epoll_ctl(c->epoll_fd, EPOLL_CTL_ADD, c->wake_fd, &wake_event) == 0;
 }

@@ -265,8 +265,8 @@ static int try_address(struct conn *conn, const struct addrinfo *a)
 	int on = 1;
 
 	close_socket(conn);
-	conn->fd =
-		socket(a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol);
+	conn->fd = descriptor_lift(socket(
+		a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol));
 	if (conn->fd < 0)
 		return -errno;
 	(void)!setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);

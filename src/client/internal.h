@@ -152,6 +152,9 @@ void client_wait(struct locker_client *c, const bool *done, pthread_cond_t *own)
 void client_wake(struct locker_client *c, pthread_cond_t *own);
 /* With all signals blocked: they are the program's, and its threads' to handle. 0 or -errno. */
 int thread_start(pthread_t *thread, void *(*run)(void *), void *context);
+/* Moves a new @fd off a closed standard stream. A node would answer what the program prints there,
+ * and each request would get the answer of the one before. -1 with errno, also if @fd is. */
+int descriptor_lift(int fd);
 /* As locker_client_new(), with other clocks. */
 enum locker_outcome client_new(const struct locker_client_options *options,
 	struct client_clock clock, struct locker_client **ret);

@@ -92,7 +92,15 @@ enum locker_outcome locker_release(struct locker_lock *lock, struct locker_reply
 enum locker_outcome locker_release_async(
 	struct locker_lock *lock, locker_reply_fn fn, void *context)
 {
-	return begin_and_call(lock, lock_begin_release, (struct lock_wish){0}, fn, context);
+	const struct lock_wish wish = {0};
+	enum locker_outcome outcome = begin_and_call(lock, lock_begin_release, wish, fn, context);
+
+	if (outcome == LOCKER_MEMORY) { /* for the callback: the lock ends all the same */
+		client_lock(lock->client);
+		(void)lock_begin_release(lock, &wish, NULL);
+		client_unlock(lock->client);
+	}
+	return outcome;
 }
 
 /* ---- making, freeing, asking ---- */

@@ -25,9 +25,13 @@ enum locker_outcome raw_new(const struct locker_words *words, struct raw **ret)
 		bytes += words->at[i].bytes;
 	}
 	struct raw *raw = malloc(sizeof *raw + words->n * sizeof raw->at[0] + bytes);
-	if (!raw)
+	struct answer *empty = raw ? answer_new((struct bytes){0}) : NULL;
+	if (!empty) {
+		free(raw);
 		return LOCKER_MEMORY;
-	*raw = (struct raw){.repeat = words->repeat,
+	}
+	*raw = (struct raw){.answer = empty,
+		.repeat = words->repeat,
 		.same_node = words->same_node,
 		.wait_at = words->wait_at,
 		.n = words->n};
@@ -94,10 +98,13 @@ void raw_replied(struct locker_client *c, struct request *r, const struct locker
 {
 	struct answer *a = answer_new(r->conn->reply);
 
-	free(r->raw->answer);
-	r->raw->answer = a;
-	if (!a)
-		return;
+	if (a) {
+		free(r->raw->answer);
+		r->raw->answer = a;
+	} else {
+		a = r->raw->answer;
+		a->seen.reply.bytes = 0;
+	}
 	a->seen.outcome = reply->outcome;
 	a->seen.age_ms = (instant_between_ns(r->sent_at, c->now) + NS_PER_MS - 1) / NS_PER_MS;
 	memcpy(a->message, reply->message, sizeof a->message);
@@ -106,12 +113,10 @@ void raw_replied(struct locker_client *c, struct request *r, const struct locker
 
 struct answer *raw_take_answer(struct request *r, const struct locker_reply *reply)
 {
-	struct answer *a = r->raw->answer ? r->raw->answer : answer_new((struct bytes){0});
+	struct answer *a = r->raw->answer;
 	const char *message = reply->message;
 
 	r->raw->answer = NULL;
-	if (!a)
-		return NULL;
 	if (a->seen.outcome != reply->outcome) {
 		/* "Nothing changed" is true of the last try alone. */
 		if (a->seen.reply.bytes > 0 && strcmp(a->message, message) == 0)
@@ -119,6 +124,10 @@ struct answer *raw_take_answer(struct request *r, const struct locker_reply *rep
 		a->seen.reply.bytes = 0;
 	}
 	a->seen.outcome = reply->outcome;
+	if (reply->outcome == LOCKER_OK && a->seen.reply.bytes == 0) {
+		a->seen.outcome = LOCKER_UNKNOWN;
+		message = "no memory for the reply; the command may have taken effect";
+	}
 	a->seen.unsure = r->unsure;
 	(void)snprintf(a->message, sizeof a->message, "%s", message);
 	return a;

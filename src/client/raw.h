@@ -12,7 +12,7 @@ struct answer {
 
 /* VERB_RAW: the caller's words, and the last reply to them. */
 struct raw {
-	struct answer *answer; /* NULL: none, or out of memory */
+	struct answer *answer; /* empty at first: once sent, a command cannot say LOCKER_MEMORY */
 	enum locker_repeat repeat;
 	bool same_node;
 	size_t wait_at, n;
@@ -26,7 +26,7 @@ int raw_encode(const struct raw *raw, int64_t wait_ms, struct buf *out);
 /* Keep the reply that is being read, and what it says. */
 void raw_replied(struct locker_client *c, struct request *r, const struct locker_reply *reply);
 void raw_free(struct raw *raw);
-/* What came of all tries. NULL: out of memory. */
+/* What came of all tries. */
 struct answer *raw_take_answer(struct request *r, const struct locker_reply *reply);
 /* One that has no reply. NULL: out of memory. */
 struct answer *answer_new(struct bytes reply);

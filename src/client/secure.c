@@ -67,7 +67,11 @@ static ssize_t read_line(int fd, char *to, size_t room)
 /* The first line, however its end was written. NULL, or what is wrong with the file. */
 static const char *read_password(const char *path, char ret[SECRET_MAX_BYTES + 1])
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+	int fd;
+
+	do /* a named pipe waits for its writer */
+		fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+	while (fd < 0 && errno == EINTR);
 	ssize_t n = fd < 0 ? -1 : read_line(fd, ret, SECRET_MAX_BYTES + 1);
 	int error = errno;
 

@@ -209,6 +209,8 @@ unit_tests = [
     ['locker_observer', files('test_locker_observer.c'), [fake_node, liblocker_inside_dep]],
     ['locker_lock', files('test_locker_lock.c'), [fake_node, liblocker_inside_dep]],
     ['locker_at_least', files('test_locker_at_least.c'), [fake_node, liblocker_inside_dep]],
+    ['locker_host', files('test_locker_host.c'),
+        [fake_node, liblocker_inside_dep, declare_dependency(link_args: '-Wl,--wrap=malloc,--wrap=calloc')]],
     ['locker_long_wait', files('test_locker_long_wait.c'), [fake_node, liblocker_inside_dep]],
     ['locker_failover', files('test_locker_failover.c'), [fake_node, liblocker_inside_dep]],
     ['locker_borrow', files('test_locker_borrow.c'), [fake_node, liblocker_inside_dep]],
