@@ -95,6 +95,7 @@ static _Noreturn void run_command(char *const *argv, char *const *envp, const si
 	 */
 	if (read(go_fd, &go, 1) != 0)
 		_exit(EXIT_CANNOT_RUN);
+	terminal_prepare_command(getpgid(parent));
 	(void)sigprocmask(SIG_SETMASK, mask, NULL);
 	execvpe(argv[0], argv, envp);
 	int err = errno;

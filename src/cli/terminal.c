@@ -49,6 +49,21 @@ static _Noreturn void run_sentinel(pid_t parent, pid_t group)
 	_exit(await_end(group) ? SAW_CTRL_C : 0);
 }
 
+/* Inside $(...) an interactive shell ignores these signals. The command's read would fail, and
+ * nobody would know that it wants the terminal. */
+void terminal_prepare_command(pid_t our_group)
+{
+	int fd = open("/dev/tty", O_RDWR | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	if (tcgetpgrp(fd) == our_group) {
+		(void)signal(SIGTTIN, SIG_DFL);
+		(void)signal(SIGTTOU, SIG_DFL);
+	}
+	close(fd);
+}
+
 void terminal_open(struct terminal *t, pid_t group)
 {
 	pid_t parent = getpid();

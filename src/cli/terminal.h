@@ -16,6 +16,8 @@ struct terminal {
 	unsigned retries; /* ... and how often we have waited for it */
 };
 
+/* In the command's process, before the exec. */
+void terminal_prepare_command(pid_t our_group);
 void terminal_open(struct terminal *t, pid_t group);
 /* Call it when the command has ended: the sentinel would keep the group alive. */
 void terminal_end_sentinel(struct terminal *t);

@@ -102,6 +102,13 @@ class Jobs(ClusterCase):
         """Danger: the command never gets the terminal, and the outer lock is extended for ever."""
         self.assert_is_one_job(self.locked(self.locked(ECHO, "inner")))
 
+    def test_in_a_command_substitution(self) -> None:
+        """There the shell ignores SIGTTIN. Danger: the read fails, and the shell runs a password as a command."""
+        terminal = self.terminal()
+        command = self.locked("sh -c 'echo run''ning >&2; exec head -n1'")
+        terminal.type(f'echo "[$({command})]"\n', "running\r\n")
+        terminal.type("#one\n", "[#one]")
+
     def test_only_a_grandchild_stops_for_input(self) -> None:
         """timeout(1) ignores SIGTTIN."""
         self.assert_is_one_job(self.locked(f"timeout --foreground 100 {ECHO}"))
