@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "child.h"
+#include "login.h"
 #include "output.h"
 
 extern char **environ;
@@ -443,6 +444,10 @@ static int serve_term(struct hold *h)
 	if (r == -EINVAL) {
 		fprintf(stderr, "locker: --node: '%.128s' is no list of HOST:PORT\n",
 			h->wish->lock.nodes);
+		return STATUS_RUN_USAGE;
+	}
+	if (r == -EACCES) {
+		fprintf(stderr, "locker: " LOGIN_UNUSABLE "\n");
 		return STATUS_RUN_USAGE;
 	}
 	if (r < 0)

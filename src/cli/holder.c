@@ -219,7 +219,7 @@ static void make_prefix(char *ret, size_t bytes)
 	(void)snprintf(ret, bytes, "%.48s:%ld:", host, (long)getpid());
 }
 
-static enum locker_outcome make_lock(struct holder *h)
+static int make_lock(struct holder *h)
 {
 	const struct holder_options *o = &h->options;
 	int64_t timeout_ms = o->timeout_ms < TIMEOUT_MAX_MS ? o->timeout_ms : TIMEOUT_MAX_MS;
@@ -240,16 +240,19 @@ static enum locker_outcome make_lock(struct holder *h)
 		.on_event = on_event,
 		.context = h};
 	enum locker_outcome outcome = locker_client_new(&client, &h->client);
-	if (outcome == LOCKER_OK)
+	if (outcome == LOCKER_OK) {
 		outcome = login_apply(h->client);
+		if (outcome != LOCKER_OK && outcome != LOCKER_MEMORY)
+			return -EACCES;
+	}
 	if (outcome == LOCKER_OK)
 		outcome = locker_lock_new(h->client, &lock, &h->lock);
 	if (outcome != LOCKER_OK)
-		return outcome;
+		return outcome == LOCKER_MEMORY ? -ENOMEM : -EINVAL;
 	if (o->value)
 		locker_lock_share_value(h->lock);
 	locker_lock_hold_at_least(h->lock, o->at_least_ms);
-	return LOCKER_OK;
+	return 0;
 }
 
 int holder_start(struct holder *h, const struct holder_options *options, struct instant begun)
@@ -261,13 +264,12 @@ int holder_start(struct holder *h, const struct holder_options *options, struct 
 		return -errno;
 	srandom((unsigned)getpid());
 	pthread_mutex_init(&h->mutex, NULL);
-	enum locker_outcome outcome = make_lock(h);
-	if (outcome == LOCKER_OK) {
+	int r = make_lock(h);
+	if (r == 0)
 		acquire(h);
-		return 0;
-	}
-	holder_end(h);
-	return outcome == LOCKER_MEMORY ? -ENOMEM : -EINVAL;
+	else
+		holder_end(h);
+	return r;
 }
 
 void holder_forget_at_least(struct holder *h)

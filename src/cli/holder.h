@@ -56,8 +56,8 @@ struct holder {
 	char message[sizeof((struct locker_reply *)0)->message];
 };
 
-/* 0; -EINVAL: the nodes are no list of addresses; or -ENOMEM, -errno. The strings of @options have
- * to stay. The time to wait counts from @begun. */
+/* 0; -EINVAL: the nodes are no list of addresses; -EACCES: the login is unusable; or -ENOMEM,
+ * -errno. The strings of @options have to stay. The time to wait counts from @begun. */
 int holder_start(struct holder *h, const struct holder_options *options, struct instant begun);
 /* Bring state, lease and why up to date. Returns when to look again if there is no news. */
 int64_t holder_look(struct holder *h);

@@ -205,6 +205,14 @@ class Program(Guarded):
         self.assertNotIn("LOCKER_AUTH", done.stdout)
         self.assertNotIn(KIT, done.stdout)
 
+    def test_run_names_an_empty_password(self) -> None:
+        """As of an unset variable in ops:$PASSWORD."""
+        node = self.cluster()[1]
+        for verb in ("run", "elect"):
+            done = self.locker(node, verb, "deploy:run", "--", "true", LOCKER_AUTH="kit:")
+            self.assertEqual(done.returncode, 125, done.stderr)
+            self.assertIn("the password or the name of --sni is empty", done.stderr)
+
     def test_a_password_from_a_pipe_lasts_for_all_terms(self):
         """As in `--passfile <(vault ...)`, which can be read once."""
         node = self.cluster()[1]
