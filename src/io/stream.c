@@ -8,6 +8,7 @@
 
 /* One send must fit an int: its result is one. */
 enum { SEND_MAX_BYTES = 1 << 30 };
+enum { SMALL_INPUT_BYTES = 64 * 1024 };
 
 /* ---- in ---- */
 
@@ -23,21 +24,24 @@ static void keep(struct io *io, struct conn *c, const uint8_t *p, size_t n)
 	if (n == 0)
 		return;
 	/* Move the rest down only when that at least halves it, so that feeding a large buffer in
-	 * small steps stays linear. */
-	if (c->input_used > 0 && c->input_used >= c->input.len / 2) {
+	 * small steps stays linear; or when it is in the way. */
+	if (c->input_used > 0 &&
+		(c->input_used >= c->input.len / 2 || c->input.len + n > c->input.max)) {
 		buf_drop_front(&c->input, c->input_used);
 		c->input_used = 0;
 	}
 	size_t kept = conn_kept(c) + n;
 	bool crowded = io->kept_bytes + n > KEPT_TOTAL_MAX_BYTES && kept > conn_input_max(io, c);
-	if (crowded)
+	if (crowded) {
 		log_warn("%s closed: this thread keeps %d MiB of input that has to wait",
 			c->link.addr, KEPT_TOTAL_MAX_BYTES >> 20);
-	if (crowded || buf_append(&c->input, p, n) != 0) {
 		conn_close(io, c, true);
-		return;
+	} else if (buf_append(&c->input, p, n) != 0) {
+		log_warn("%s closed: no room for %zu bytes of its input", c->link.addr, kept);
+		conn_close(io, c, true);
+	} else {
+		io->kept_bytes += n;
 	}
-	io->kept_bytes += n;
 }
 
 static size_t offer(struct io *io, struct conn *c, const uint8_t *p, size_t n)
@@ -61,12 +65,26 @@ static void offer_kept(struct io *io, struct conn *c)
 	io->kept_bytes -= used;
 }
 
+/* The rest of a long pipeline may wait for hours, and only its bytes count as kept. */
+static void shrink_input(struct conn *c)
+{
+	struct buf small;
+	buf_init(&small, c->input.max);
+	if (buf_append(&small, c->input.data + c->input_used, conn_kept(c)) != 0)
+		return;
+	buf_fini(&c->input);
+	c->input = small;
+	c->input_used = 0;
+}
+
 /* After feeding: no memory for nothing, and no growth of what will never be used. */
 static void settle_input(struct io *io, struct conn *c)
 {
 	size_t kept = conn_kept(c);
 	if (kept == 0 && c->input.data != NULL)
 		stream_release_input(io, c);
+	else if (c->input.cap > SMALL_INPUT_BYTES && kept < c->input.cap / 8)
+		shrink_input(c);
 	if (c->state != CONN_OPEN)
 		return;
 	if (!c->link.paused && kept > conn_input_max(io, c))

@@ -160,6 +160,7 @@ unit_tests = [
     ['cli_guard', files('test_cli_guard.c', '../../src/cli/child.c', '../../src/cli/elapsed.c',
         '../../src/cli/helper.c', '../../src/cli/terminal.c'), [base_dep, threads]],
     ['io', files('test_io.c', 'io_world.c'), [io_dep, threads]],
+    ['io_input', files('test_io_input.c'), [io_dep, threads]],
     ['io_setup', files('test_io_setup.c', 'io_world.c'), [io_dep, threads]],
     ['mailbox', files('test_mailbox.c', '../../src/mail/mailbox.c'), [base_dep, threads]],
     ['inlet', files('test_inlet.c', '../../src/mail/inlet.c'), [base_dep, threads]],
