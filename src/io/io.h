@@ -103,10 +103,12 @@ uint64_t io_wall_us(void);
 enum { IO_ADDRESS_BYTES = 64 };
 
 /* "HOST:PORT", "[::1]:PORT" or ":PORT" (all addresses) -> a listening TCP socket; TCP_NODELAY,
- * keepalive and user timeout are inherited by accepted sockets. @reuse_port: one of a group of this
- * process; the first of a group makes sure that no other process has the port, the others join it.
+ * keepalive and user timeout are inherited by accepted sockets. @reuse_port: the first of a group;
+ * nobody else may have the port.
  * 0 or -errno with a sentence in @why that names the address ("127.0.0.1:7401 is in use..."). */
 int io_listen(const char *address, bool reuse_port, int *ret_fd, char *why, size_t why_bytes);
+/* The same for a further one of that group. */
+int io_listen_beside(const char *address, int *ret_fd, char *why, size_t why_bytes);
 /* The other addresses of the name in @address, "[::1]:7401" each, at the port of @bound, which is
  * one of them. Returns how many. */
 unsigned io_other_addresses(

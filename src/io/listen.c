@@ -3,7 +3,6 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,16 +23,9 @@ enum {
 	USER_TIMEOUT_MS = 1000 * (KEEPALIVE_IDLE_S + KEEPALIVE_COUNT * KEEPALIVE_INTERVAL_S),
 	/* Unsent bytes beyond this stay in our buffers, where limits apply. */
 	NOTSENT_LOWAT_BYTES = 64 * 1024,
-	GROUPS_MAX = 16,
 };
 
-/* Addresses this process listens on with SO_REUSEPORT: who finds one in use that is listed here
- * has found us. */
-static struct {
-	pthread_mutex_t lock;
-	unsigned n;
-	struct sockaddr_storage addr[GROUPS_MAX];
-} groups = {.lock = PTHREAD_MUTEX_INITIALIZER};
+enum sharing { ALONE, FIRST_OF_GROUP, JOINS_GROUP };
 
 static int bad_address(const char *address, const char *reason, char *why, size_t why_bytes)
 {
@@ -130,36 +122,6 @@ uint64_t io_silent_ns(int fd)
 	return ms * UINT64_C(1000000);
 }
 
-static bool same_address(const struct sockaddr_storage *a, const struct sockaddr *b)
-{
-	if (a->ss_family != b->sa_family)
-		return false;
-	if (b->sa_family == AF_INET6) {
-		const struct sockaddr_in6 *x = (const void *)a;
-		const struct sockaddr_in6 *y = (const void *)b;
-		return x->sin6_port == y->sin6_port && x->sin6_scope_id == y->sin6_scope_id &&
-		       memcmp(&x->sin6_addr, &y->sin6_addr, sizeof x->sin6_addr) == 0;
-	}
-	const struct sockaddr_in *x = (const void *)a;
-	const struct sockaddr_in *y = (const void *)b;
-	return x->sin_port == y->sin_port && x->sin_addr.s_addr == y->sin_addr.s_addr;
-}
-
-static bool joined(const struct addrinfo *at)
-{
-	for (unsigned i = 0; i < groups.n; i++)
-		if (same_address(&groups.addr[i], at->ai_addr))
-			return true;
-	return false;
-}
-
-static void remember(const struct addrinfo *at)
-{
-	if (joined(at) || groups.n == GROUPS_MAX)
-		return;
-	memcpy(&groups.addr[groups.n++], at->ai_addr, at->ai_addrlen);
-}
-
 static int open_socket(const struct addrinfo *at, bool reuse_port)
 {
 	int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -186,7 +148,7 @@ static bool any_port(const struct addrinfo *at)
  * clients would talk to it. A bind without it finds out. */
 static int probe_bind(const struct addrinfo *at)
 {
-	if (any_port(at) || joined(at))
+	if (any_port(at))
 		return 0;
 	int fd = open_socket(at, false);
 	if (fd < 0)
@@ -195,24 +157,19 @@ static int probe_bind(const struct addrinfo *at)
 	return 0;
 }
 
-static int listen_at(const struct addrinfo *at, bool reuse_port)
+static int listen_at(const struct addrinfo *at, enum sharing sharing)
 {
-	(void)pthread_mutex_lock(&groups.lock);
-	int fd = reuse_port ? probe_bind(at) : 0;
+	int fd = sharing == FIRST_OF_GROUP ? probe_bind(at) : 0;
 	if (fd == 0)
-		fd = open_socket(at, reuse_port);
-	if (fd >= 0) {
-		set_stream_options(fd);
-		if (listen(fd, BACKLOG) != 0) {
-			int err = -errno;
-			(void)close(fd);
-			fd = err;
-		} else if (reuse_port && !any_port(at)) {
-			remember(at);
-		}
-	}
-	(void)pthread_mutex_unlock(&groups.lock);
-	return fd;
+		fd = open_socket(at, sharing != ALONE);
+	if (fd < 0)
+		return fd;
+	set_stream_options(fd);
+	if (listen(fd, BACKLOG) == 0)
+		return fd;
+	int err = -errno;
+	(void)close(fd);
+	return err;
 }
 
 static void explain_listen(int err, const char *address, char *why, size_t why_bytes)
@@ -234,7 +191,8 @@ static void explain_listen(int err, const char *address, char *why, size_t why_b
 	}
 }
 
-int io_listen(const char *address, bool reuse_port, int *ret_fd, char *why, size_t why_bytes)
+static int listen_on(
+	const char *address, enum sharing sharing, int *ret_fd, char *why, size_t why_bytes)
 {
 	struct addrinfo *all;
 	int err = resolve(address, true, &all, why, why_bytes);
@@ -242,7 +200,7 @@ int io_listen(const char *address, bool reuse_port, int *ret_fd, char *why, size
 		return err;
 	int fd = -EADDRNOTAVAIL;
 	for (const struct addrinfo *at = all; at != NULL && fd < 0; at = at->ai_next)
-		fd = listen_at(at, reuse_port);
+		fd = listen_at(at, sharing);
 	freeaddrinfo(all);
 	if (fd < 0) {
 		explain_listen(fd, address, why, why_bytes);
@@ -250,6 +208,16 @@ int io_listen(const char *address, bool reuse_port, int *ret_fd, char *why, size
 	}
 	*ret_fd = fd;
 	return 0;
+}
+
+int io_listen(const char *address, bool reuse_port, int *ret_fd, char *why, size_t why_bytes)
+{
+	return listen_on(address, reuse_port ? FIRST_OF_GROUP : ALONE, ret_fd, why, why_bytes);
+}
+
+int io_listen_beside(const char *address, int *ret_fd, char *why, size_t why_bytes)
+{
+	return listen_on(address, JOINS_GROUP, ret_fd, why, why_bytes);
 }
 
 static int connect_to(const struct addrinfo *at)

@@ -55,15 +55,15 @@ static int listen_patiently(
 static int share_port(struct node *n, int fd, unsigned at, char *why, size_t why_bytes)
 {
 	char address[ADDR_TEXT_BYTES];
-	int r = 0;
 	if (n->cfg.threads == 1) {
 		n->threads[0].listen_fds[at] = fd;
 		return 0;
 	}
 	io_local_address(fd, address, sizeof address);
 	(void)close(fd);
-	for (unsigned i = 0; r == 0 && i < n->cfg.threads; i++)
-		r = io_listen(address, true, &n->threads[i].listen_fds[at], why, why_bytes);
+	int r = io_listen(address, true, &n->threads[0].listen_fds[at], why, why_bytes);
+	for (unsigned i = 1; r == 0 && i < n->cfg.threads; i++)
+		r = io_listen_beside(address, &n->threads[i].listen_fds[at], why, why_bytes);
 	return r;
 }
 
@@ -178,7 +178,8 @@ static int lengthen_queue(struct node *n, int fd, char *why, size_t why_bytes)
 	io_local_address(fd, address, sizeof address);
 	(void)close(fd); /* as in share_port() */
 	for (unsigned i = 0; r == 0 && i < TLS_QUEUES; i++) {
-		r = io_listen(address, true, &fd, why, why_bytes);
+		r = i == 0 ? io_listen(address, true, &fd, why, why_bytes)
+			   : io_listen_beside(address, &fd, why, why_bytes);
 		if (r == 0)
 			add_tls_port(n, fd, DOOR_ANY_SHARD);
 	}

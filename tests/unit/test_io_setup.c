@@ -72,15 +72,16 @@ static void test_io_listen_lets_threads_share_a_port(void **state)
 	(void)state;
 	char addr[64], why[256];
 	int a, b, c;
-	/* A port that was free a moment ago. */
-	assert_int_equal(io_listen("127.0.0.1:0", false, &a, why, sizeof why), 0);
-	io_local_address(a, addr, sizeof addr);
-	(void)close(a);
-	assert_int_equal(io_listen(addr, true, &a, why, sizeof why), 0);
-	assert_int_equal(io_listen(addr, true, &b, why, sizeof why), 0);
-	assert_int_equal(io_listen(addr, false, &c, why, sizeof why), -EADDRINUSE);
-	(void)close(a);
-	(void)close(b);
+	/* A program may start one node after another, each at a new port. */
+	for (int i = 0; i < 40; i++) {
+		assert_int_equal(io_listen("127.0.0.1:0", true, &a, why, sizeof why), 0);
+		io_local_address(a, addr, sizeof addr);
+		assert_int_equal(io_listen_beside(addr, &b, why, sizeof why), 0);
+		assert_int_equal(io_listen(addr, false, &c, why, sizeof why), -EADDRINUSE);
+		assert_int_equal(io_listen(addr, true, &c, why, sizeof why), -EADDRINUSE);
+		(void)close(a);
+		(void)close(b);
+	}
 }
 
 static void test_io_listen_refuses_bad_addresses(void **state)
