@@ -111,6 +111,25 @@ class Secrets(Folder):
                 self.assertEqual(done.returncode, 2, done.stderr)
                 self.assertFalse(os.path.exists(pki))
 
+    def test_a_slip_of_the_pen_makes_no_ca(self) -> None:
+        pki = os.path.join(self.folder, "pki")
+        for words, said in ((["--node", "10.0.0.1", pki + "2"], "two folders"), (["--node", "10.0.0.1:7441"], "no port"),
+                            (["--revoke", "ci"], "nothing is revoked")):
+            done = run(os.path.join(TOOLS, "certs"), pki, *words)
+            self.assertEqual(done.returncode, 2, done.stderr)
+            self.assertIn(said, done.stderr)
+            self.assertEqual(os.listdir(self.folder), [])
+
+    def test_a_signature_that_fails_says_so(self) -> None:
+        """Danger: an empty file stays, and the next call takes it for the certificate."""
+        pki = os.path.join(self.folder, "pki")
+        self.assertEqual(run(os.path.join(TOOLS, "certs"), pki, "--node", "::1").returncode, 0)
+        os.remove(os.path.join(pki, "ca.key"))
+        done = run(os.path.join(TOOLS, "certs"), pki, "--client", "ci")
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn("ci.crt is NOT made", done.stderr)
+        self.assertNotIn("ci.crt", os.listdir(pki))
+
     def test_a_revocation_that_fails_says_so(self):
         pki = os.path.join(self.folder, "pki")
         for _ in range(2):
