@@ -175,6 +175,7 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 	n->loaded_ceiling_n = found.ceiling_n;
 	n->state.ceiling_n = found.ceiling_n;
 	n->state.reg = found.reg;
+	n->state.has_moved = found.has_moved;
 	take_addresses(n);
 	if (n->start_n < found.ceiling_n)
 		n->start_n = found.ceiling_n;
@@ -291,6 +292,8 @@ static void init_addresses(struct node *n)
 	}
 	if (n->self.moved)
 		log_info("this node has moved to %s: it tells the others", n->self.peer_addr);
+	n->state.has_moved |= n->self.moved;
+	n->self.moved |= n->state.has_moved && m->epoch == 1;
 	n->self.config = *m;
 	n->self.follows = n->has_file;
 }

@@ -50,6 +50,7 @@ enum {
 	AT_SUM = SLOT_BYTES - 8,
 	FLAG_CLEAN = 1 << 0,
 	MORE_STARTS_NOTED = 1 << 0,
+	MORE_HAS_MOVED = 1 << 1,
 	/* Formats 1 and 2: slots of another size, with magic and version at the same places. */
 	OLD_SLOT_BYTES = 512,
 	OLD_SLOT_DISTANCE = 4096,
@@ -90,7 +91,8 @@ static void slot_encode(uint8_t *p, const struct state *s, uint64_t seq)
 	p[AT_NODE] = s->node;
 	p[AT_FLAGS] = s->clean ? FLAG_CLEAN : 0;
 	memcpy(p + AT_CLUSTER, s->cluster, strlen(s->cluster));
-	p[AT_MORE] = s->starts_noted ? MORE_STARTS_NOTED : 0;
+	p[AT_MORE] =
+		(s->starts_noted ? MORE_STARTS_NOTED : 0) | (s->has_moved ? MORE_HAS_MOVED : 0);
 	put_u32(p + AT_LEFT, s->left_ms);
 	struct buf b = {.data = p, .len = AT_CONFIGS, .cap = AT_MORE, .max = AT_MORE};
 	CHECK(membership_encode(&b, &r->committed) == 0);
@@ -114,6 +116,7 @@ static int slot_decode(const uint8_t *p, struct state *ret, uint64_t *ret_seq)
 		.inc = get_u64(p + AT_INC),
 		.clean = p[AT_FLAGS] == FLAG_CLEAN,
 		.starts_noted = (p[AT_MORE] & MORE_STARTS_NOTED) != 0,
+		.has_moved = (p[AT_MORE] & MORE_HAS_MOVED) != 0,
 		.left_ms = get_u32(p + AT_LEFT),
 	};
 	struct bytes configs = bytes_of(p + AT_CONFIGS, AT_MORE - AT_CONFIGS);
@@ -193,6 +196,14 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 	what = "open the file";
 	f->fd = open(f->path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
 	bool missing = f->fd < 0 && errno == ENOENT;
+	if (f->fd < 0 && errno == EACCES) {
+		(void)snprintf(why, why_bytes,
+			"this user may not write the state file %s: give it and its directory to "
+			"this user "
+			"(chown). Do not go on without it: it knows what this node has granted",
+			f->path);
+		return -EACCES;
+	}
 	if (missing) {
 		what = "make the file";
 		f->fd = make_file(f->path);

@@ -25,6 +25,9 @@ struct state {
 	/* Each start writes its incarnation before anybody hears of it. False: written by an
 	 * earlier release, whose last start may have written nothing. */
 	bool starts_noted;
+	/* This node has had another address. In the first configuration only its own hello tells
+	 * the others, and it cannot know whether all have heard that. */
+	bool has_moved;
 };
 
 struct state_file {

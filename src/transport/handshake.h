@@ -32,7 +32,7 @@ struct identity {
 	unsigned n_hints;
 	struct member hints[MASTERS_MAX];
 	bool from_options; /* it has started without a file, by the first configuration */
-	bool moved;        /* this node has another address than at its last start */
+	bool moved;        /* others may know an earlier address of this node */
 	/* By node id: who is linked now, and by which links. */
 	struct {
 		uint64_t inc;

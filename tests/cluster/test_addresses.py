@@ -105,6 +105,19 @@ class Addresses(TestCase):
         eventually(lambda: cluster.set_nodes((1, 2)) == b"OK", "a change")
         cluster.close()
 
+    def test_a_restart_before_anybody_has_heard_of_the_move(self) -> None:
+        """Danger: its file has the new address, so it tells nobody, and the others dial the old one for ever."""
+        cluster = self.cluster_of(3)
+        first = cluster[1]
+        self.assertEqual(first.terminate(), 0)
+        first.peer_address = free_address()
+        first.start()
+        first.kill()
+        first.start()
+        cluster.wait_active()
+        self.assert_known(cluster)
+        cluster.close()
+
     def test_the_first_change_follows_a_restart_with_old_options(self) -> None:
         cluster = self.cluster_of(3)
         cluster[3].options["masters"] = cluster.masters(cluster[3])

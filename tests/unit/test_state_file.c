@@ -109,6 +109,7 @@ static void assert_same(const struct state *a, const struct state *b)
 	assert_true(a->inc == b->inc);
 	assert_int_equal(a->clean, b->clean);
 	assert_int_equal(a->starts_noted, b->starts_noted);
+	assert_int_equal(a->has_moved, b->has_moved);
 	assert_int_equal(a->left_ms, b->left_ms);
 }
 
@@ -158,6 +159,7 @@ static void test_state_file_extremes_round_trip(void **state)
 		.inc = UINT64_MAX,
 		.clean = true,
 		.starts_noted = true,
+		.has_moved = true,
 	};
 	memset(s.cluster, 'x', CLUSTER_NAME_MAX_BYTES);
 	assert_round_trip(&s);
@@ -511,7 +513,7 @@ static void test_state_file_of_the_first_release_is_read(void **state)
 	assert_int_equal(found.reg.committed.max_lease_ms, 60000);
 	assert_true(found.ceiling_n == 220239605374243 && found.inc == 945921644194453031);
 	/* What it does not tell is not known. */
-	assert_false(found.clean || found.starts_noted);
+	assert_false(found.clean || found.starts_noted || found.has_moved);
 	assert_int_equal(found.left_ms, 0);
 	/* Written again it is the same to that release, but for what it does not look at. */
 	assert_int_equal(state_file_write(&file, &found), 0);
