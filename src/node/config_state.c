@@ -9,6 +9,13 @@
 #include "node/replaced.h"
 #include "node/state_file.h"
 
+/* As after the package's first start. Its clients would take it for a member of that cluster. */
+static bool joins_after_a_life_alone(const struct config *c, const struct membership *m)
+{
+	return c->join[0] != '\0' && m->epoch == 1 && m->n_masters == 1 &&
+	       m->masters[0].id == c->id && strcmp(c->join, m->masters[0].addr) != 0;
+}
+
 int config_fits_state(const struct config *c, const struct state *found, const char *path,
 	char *why, size_t why_bytes)
 {
@@ -23,7 +30,16 @@ int config_fits_state(const struct config *c, const struct state *found, const c
 		}};
 	memcpy(said.reg.committed.masters, c->masters, sizeof said.reg.committed.masters);
 	memcpy(said.cluster, c->cluster, sizeof said.cluster);
-	return state_check(&said, found, path, why, why_bytes);
+	int r = state_check(&said, found, path, why, why_bytes);
+	if (r != 0 || !joins_after_a_life_alone(c, &found->reg.committed))
+		return r;
+	(void)snprintf(why, why_bytes,
+		"%s is of a cluster of this node alone, which would grant the same locks as that "
+		"of "
+		"--join. To join, let its leases end and take another --id. To stay alone, leave "
+		"--join out",
+		path);
+	return -EINVAL;
 }
 
 int config_fits_empty_file(const struct config *c, const char *path, char *why, size_t why_bytes)

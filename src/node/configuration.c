@@ -122,7 +122,9 @@ static void log_abstention(struct node *n, const struct clocks *now)
 		log_warn("this master started without its present state file, and still takes no "
 			 "part in the next change of the members. If a majority of the masters has "
 			 "kept its files, make one while all are there: for example add a replica "
-			 "and remove it");
+			 "and remove it. If not, or if the cluster began without --new-cluster, "
+			 "its members "
+			 "cannot be changed: only a new cluster helps (manual, Trouble)");
 		n->abstention_warn_at = UINT64_MAX;
 	}
 }

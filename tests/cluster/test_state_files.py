@@ -253,6 +253,16 @@ class Foreign(Case):
         self.assertTrue(node.running())
         self.cluster.close()
 
+    def test_of_another_user(self) -> None:
+        """Danger: the advice is to go on without a file that is whole."""
+        node = self.cluster[3]
+        node.kill()
+        os.chmod(state_path(node), 0o400)
+        as_user = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
+        self.refused(node, state_path(node), "chown", prefix=as_user)
+        os.chmod(state_path(node), 0o600)
+        self.welcome_again(node)
+
     def test_a_link_or_a_directory_in_its_place(self):
         node = self.cluster[3]
         node.kill()
@@ -311,6 +321,18 @@ class PassedOver(TestCase):
             for node in cluster.nodes:
                 node.start(state_dir=first.state_dir)
                 self.assertEqual(re.findall(r"node-(\d+).state is of another node", node.log()), ["255"])
+
+    def test_a_node_that_has_run_alone_does_not_pretend_to_join(self) -> None:
+        """Danger: it stays a cluster of its own, and grants the locks of the other one a second time."""
+        with Cluster(1, masters=None) as cluster:
+            node = cluster[1]
+            node.terminate()
+            for more in ([], ["--check-config"]):
+                done = subprocess.run([*node.command(new_cluster=False, join=harness.free_address()), *more],
+                                      capture_output=True, text=True, timeout=60, check=False)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertIn("is of a cluster of this node alone", done.stderr)
+            node.start(new_cluster=False, join=node.peer_address)
 
     def test_its_own_file_while_it_keeps_none(self):
         with Cluster(1) as cluster:
