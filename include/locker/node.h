@@ -52,8 +52,10 @@
  * of the process; it opens files and sockets, so RLIMIT_NOFILE has to leave room for `max-clients`.
  * It opens /dev/null in place of a closed standard stream. A node reserves gigabytes of address
  * space, so mlockall() needs MCL_ONFAULT.
- * One thing it does not survive: a node that finds its own tables broken aborts, for it could grant
- * a lock twice. */
+ * It reads users, secrets and certificates again by their names: a program that changes its
+ *directory gives absolute paths. Two things it does not survive. A node that finds its own tables
+ *broken aborts, for it could grant a lock twice. So does one that has no memory for a backlog
+ *between its threads. */
 #pragma once
 
 #include <locker/locker.h>
@@ -93,8 +95,9 @@ LOCKER_API enum locker_outcome locker_node_new(const struct locker_node_options 
 
 /* Start it, once. LOCKER_OK: its ports accept, and its state file is written. LOCKER_REFUSED: it
  * cannot run, and @why says why (a port in use, a disk without room, ...); LOCKER_CLOSED: it
- * was told to stop while it waited; LOCKER_USAGE: it was started before. With `join` it waits until
- * a member of that cluster answers, however long that takes: locker_node_stop() ends it. */
+ * was told to stop while it waited; LOCKER_USAGE: it was started before; LOCKER_MEMORY. With `join`
+ * it waits until a member of that cluster answers, however long that takes: locker_node_stop() ends
+ * it. */
 LOCKER_API enum locker_outcome locker_node_start(
 	struct locker_node *node, char *why, size_t why_bytes);
 

@@ -303,10 +303,10 @@ static void take_message(
 
 static void send_messages(struct node *n)
 {
-	struct buf b;
+	uint8_t room[CONFIG_MSG_MAX_BYTES]; /* no allocation, which could fail */
+	struct buf b = {.data = room, .cap = sizeof room, .max = sizeof room};
 	struct config_msg msg;
 	struct mail_config_msg head = {0};
-	buf_init(&b, CONFIG_MSG_MAX_BYTES);
 	while (members_take_message(n->members, &head.node, &msg)) {
 		b.len = 0;
 		int r = config_msg_encode(&b, &msg);

@@ -547,6 +547,34 @@ static void test_embed_three_nodes_in_one_process(void **state)
 	assert_int_equal(locker_node_free(nodes[0]), LOCKER_OK);
 }
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+void *__real_realloc(void *p, size_t bytes);
+void *__wrap_realloc(void *p, size_t bytes);
+
+static _Atomic bool has_no_memory;
+
+void *__wrap_realloc(void *p, size_t bytes)
+{
+	return has_no_memory ? NULL : __real_realloc(p, bytes);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+/* Danger: the news that nodes tell each other all the time need memory, or end the program. */
+static void test_embed_outlives_a_time_without_memory(void **state)
+{
+	struct locker_node *nodes[NODES];
+	start_cluster(nodes, "");
+	has_no_memory = true;
+	(void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+	has_no_memory = false;
+	for (int ms = 0; call(nodes[0], LOCKER_LOCK, "k", "v") != LOCKER_OK; ms += 2) {
+		assert_true(ms < PATIENCE_MS);
+		pause_a_little();
+	}
+	for (unsigned i = 0; i < NODES; i++)
+		assert_int_equal(locker_node_free(nodes[i]), LOCKER_OK);
+}
+
 /* It claims a first boot, and the others have seen it before: it may not go on, and whoever asked
  * it meanwhile hears something, once. */
 static void test_embed_a_node_that_gives_up(void **state)
@@ -667,6 +695,7 @@ int main(void)
 		cmocka_unit_test(test_embed_refuses_bad_commands),
 		cmocka_unit_test(test_embed_leaves_the_process_alone),
 		cmocka_unit_test(test_embed_three_nodes_in_one_process),
+		cmocka_unit_test(test_embed_outlives_a_time_without_memory),
 		cmocka_unit_test(test_embed_a_node_that_gives_up),
 		cmocka_unit_test(test_embed_look_ends_with_the_lease),
 		cmocka_unit_test(test_embed_look_while_others_lock),
