@@ -10,10 +10,11 @@
 #include "node/state_file.h"
 
 /* As after the package's first start. Its clients would take it for a member of that cluster. */
-static bool joins_after_a_life_alone(const struct config *c, const struct membership *m)
+static bool joins_after_a_life_alone(const struct config *c, const struct state *found)
 {
-	return c->join[0] != '\0' && m->epoch == 1 && m->n_masters == 1 &&
-	       m->masters[0].id == c->id && strcmp(c->join, m->masters[0].addr) != 0;
+	bool may_have_joined = found->has_joined || !found->starts_noted;
+	return c->join[0] != '\0' && !may_have_joined && state_was_always_alone(found) &&
+	       strcmp(c->join, found->reg.committed.masters[0].addr) != 0;
 }
 
 int config_fits_state(const struct config *c, const struct state *found, const char *path,
@@ -31,7 +32,7 @@ int config_fits_state(const struct config *c, const struct state *found, const c
 	memcpy(said.reg.committed.masters, c->masters, sizeof said.reg.committed.masters);
 	memcpy(said.cluster, c->cluster, sizeof said.cluster);
 	int r = state_check(&said, found, path, why, why_bytes);
-	if (r != 0 || !joins_after_a_life_alone(c, &found->reg.committed))
+	if (r != 0 || !joins_after_a_life_alone(c, found))
 		return r;
 	(void)snprintf(why, why_bytes,
 		"%s is of a cluster of this node alone, which would grant the same locks as that "

@@ -241,6 +241,9 @@ static void note_misnamed(struct node *n, uint8_t node, uint8_t misnamed)
 
 void configuration_address(struct node *n, uint8_t node, const char *addr, uint8_t misnamed)
 {
+	const struct member *known = membership_find(&n->self.config, node);
+	if (known != NULL && strcmp(known->addr, addr) == 0)
+		state_heard(&n->state, node);
 	note_misnamed(n, node, misnamed);
 	(void)snprintf(n->peers[node].addr, sizeof n->peers[node].addr, "%s", addr);
 }
@@ -315,7 +318,6 @@ static void send_messages(struct node *n)
 		memcpy(to, &head, sizeof head);
 		memcpy(to + sizeof head, b.data, b.len);
 	}
-	buf_fini(&b);
 }
 
 /* ---- SETNODES ---- */

@@ -117,6 +117,7 @@ static void moved(void *arg, uint8_t node, const char *addr)
 {
 	struct node *n = arg;
 	struct clocks now = clocks(n);
+	state_heard(&n->state, node);
 	if (!members_moved(n->members, now.mclk, node, addr))
 		return;
 	n->peer_has_moved = true;

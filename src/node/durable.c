@@ -65,7 +65,9 @@ static bool note_result(struct node *n, const struct state *s, int result, uint6
 	if (n->failure_said_at != 0)
 		log_info("%s is written again", n->file.path);
 	n->failure_said_at = n->retry_at = 0;
-	n->state = *s;
+	struct state written = *s;
+	memcpy(written.unheard, n->state.unheard, sizeof written.unheard); /* may be fewer by now */
+	n->state = written;
 	n->durable_n = s->ceiling_n;
 	return true;
 }

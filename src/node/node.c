@@ -117,10 +117,19 @@ static void take_addresses(struct node *n)
 	for (unsigned i = 0; i < n->cfg.n_masters; i++) {
 		const struct member *said = &n->cfg.masters[i];
 		const struct member *known = membership_find(m, said->id);
-		if (known == NULL || strcmp(known->addr, said->addr) == 0)
+		if (known == NULL)
 			continue;
-		n->self.moved |= said->id == n->self.node;
-		n->self.hints[n->self.n_hints++] = m->epoch == 1 ? *known : *said;
+		/* Also for later, when that master tells of an address which this node cannot dial.
+		 */
+		n->self.hints[n->self.n_hints++] = *said;
+		if (strcmp(known->addr, said->addr) == 0)
+			continue;
+		if (said->id == n->self.node) {
+			n->self.moved = true;
+		} else if (m->epoch == 1) {
+			n->self.hints[n->self.n_hints++] = *known;
+			n->state.unheard[i] = *known;
+		}
 	}
 	for (unsigned i = 0; i < n->cfg.n_masters && m->epoch == 1; i++)
 		m->masters[i] = n->cfg.masters[i];
@@ -133,7 +142,9 @@ static void log_ignored(const struct node *n)
 	if (c->new_cluster)
 		log_info("--new-cluster ignored: %s exists, this node has been here before",
 			n->file.path);
-	if (c->join[0] != '\0')
+	if (c->join[0] != '\0' && state_was_always_alone(&n->state))
+		log_warn("--join ignored: by %s this node is a cluster of its own", n->file.path);
+	else if (c->join[0] != '\0')
 		log_info("--join ignored: %s knows who the members are", n->file.path);
 	if (c->n_masters != 0 && m->epoch > 1)
 		log_info("--masters only say where the members are: %s has a later configuration",
@@ -176,6 +187,7 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 	n->state.ceiling_n = found.ceiling_n;
 	n->state.reg = found.reg;
 	n->state.has_moved = found.has_moved;
+	n->state.has_joined = found.has_joined || (!found.starts_noted && n->cfg.join[0] != '\0');
 	take_addresses(n);
 	if (n->start_n < found.ceiling_n)
 		n->start_n = found.ceiling_n;
@@ -200,8 +212,10 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 		int r = join_fetch(&from, m, why, why_bytes);
 		if (r != 0)
 			return r;
+		n->state.has_joined = true;
 	} else {
 		config_first(c, c->peer_listen, m);
+		take_addresses(n);
 		n->self.from_options = true;
 	}
 	bool master = membership_role(m, n->self.node) == ROLE_MASTER;
@@ -292,8 +306,7 @@ static void init_addresses(struct node *n)
 	}
 	if (n->self.moved)
 		log_info("this node has moved to %s: it tells the others", n->self.peer_addr);
-	n->state.has_moved |= n->self.moved;
-	n->self.moved |= n->state.has_moved && m->epoch == 1;
+	n->state.has_moved = n->self.moved = n->state.has_moved || n->self.moved;
 	n->self.config = *m;
 	n->self.follows = n->has_file;
 }

@@ -51,6 +51,7 @@ enum {
 	FLAG_CLEAN = 1 << 0,
 	MORE_STARTS_NOTED = 1 << 0,
 	MORE_HAS_MOVED = 1 << 1,
+	MORE_HAS_JOINED = 1 << 2,
 	/* Formats 1 and 2: slots of another size, with magic and version at the same places. */
 	OLD_SLOT_BYTES = 512,
 	OLD_SLOT_DISTANCE = 4096,
@@ -75,9 +76,27 @@ static bool state_valid(const struct state *s)
 	       ballot_valid(r->accepted_at) && (r->accepted.epoch == 0) == (r->accepted_at.n == 0);
 }
 
+void state_heard(struct state *s, uint8_t id)
+{
+	for (unsigned i = 0; i < MASTERS_MAX; i++)
+		if (s->unheard[i].id == id)
+			s->unheard[i].id = 0;
+}
+
+bool state_was_always_alone(const struct state *s)
+{
+	const struct membership *m = &s->reg.committed;
+	return m->masters_epoch == 1 && m->n_masters == 1 && m->n_replicas == 0 &&
+	       m->masters[0].id == s->node;
+}
+
 static void slot_encode(uint8_t *p, const struct state *s, uint64_t seq)
 {
 	const struct members_register *r = &s->reg;
+	struct membership committed = r->committed;
+	for (unsigned i = 0; i < MASTERS_MAX && committed.epoch == 1; i++)
+		if (s->unheard[i].id != 0)
+			(void)membership_move(&committed, s->unheard[i].id, s->unheard[i].addr);
 	memset(p, 0, SLOT_BYTES);
 	put_u64(p + AT_MAGIC, MAGIC);
 	put_u32(p + AT_VERSION, FORMAT_VERSION);
@@ -91,11 +110,11 @@ static void slot_encode(uint8_t *p, const struct state *s, uint64_t seq)
 	p[AT_NODE] = s->node;
 	p[AT_FLAGS] = s->clean ? FLAG_CLEAN : 0;
 	memcpy(p + AT_CLUSTER, s->cluster, strlen(s->cluster));
-	p[AT_MORE] =
-		(s->starts_noted ? MORE_STARTS_NOTED : 0) | (s->has_moved ? MORE_HAS_MOVED : 0);
+	p[AT_MORE] = (s->starts_noted ? MORE_STARTS_NOTED : 0) |
+		     (s->has_moved ? MORE_HAS_MOVED : 0) | (s->has_joined ? MORE_HAS_JOINED : 0);
 	put_u32(p + AT_LEFT, s->left_ms);
 	struct buf b = {.data = p, .len = AT_CONFIGS, .cap = AT_MORE, .max = AT_MORE};
-	CHECK(membership_encode(&b, &r->committed) == 0);
+	CHECK(membership_encode(&b, &committed) == 0);
 	CHECK(membership_encode(&b, &r->accepted) == 0);
 	put_u64(p + AT_SUM, hash_bytes(bytes_of(p, AT_SUM)));
 }
@@ -117,6 +136,7 @@ static int slot_decode(const uint8_t *p, struct state *ret, uint64_t *ret_seq)
 		.clean = p[AT_FLAGS] == FLAG_CLEAN,
 		.starts_noted = (p[AT_MORE] & MORE_STARTS_NOTED) != 0,
 		.has_moved = (p[AT_MORE] & MORE_HAS_MOVED) != 0,
+		.has_joined = (p[AT_MORE] & MORE_HAS_JOINED) != 0,
 		.left_ms = get_u32(p + AT_LEFT),
 	};
 	struct bytes configs = bytes_of(p + AT_CONFIGS, AT_MORE - AT_CONFIGS);
@@ -173,6 +193,17 @@ static int make_file(const char *path)
 	return -1;
 }
 
+static int of_another_user(const struct state_file *f, char *why, size_t why_bytes)
+{
+	(void)snprintf(why, why_bytes,
+		"this user may not write the state file %s: give its directory to this user (chown "
+		"-R). "
+		"If the file is there, do not go on without it: it knows what this node has "
+		"granted",
+		f->path);
+	return -EACCES;
+}
+
 static int open_locked(struct state_file *f, const char *dir, char *why, size_t why_bytes)
 {
 	const char *what = "make the directory";
@@ -182,6 +213,8 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 		goto failed;
 	what = "open the directory";
 	f->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (f->dir_fd < 0 && errno == EACCES)
+		return of_another_user(f, why, why_bytes);
 	if (f->dir_fd < 0)
 		goto failed;
 	/* Were the directory lost in a power failure, --new-cluster would pass for a first boot.
@@ -196,14 +229,8 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 	what = "open the file";
 	f->fd = open(f->path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
 	bool missing = f->fd < 0 && errno == ENOENT;
-	if (f->fd < 0 && errno == EACCES) {
-		(void)snprintf(why, why_bytes,
-			"this user may not write the state file %s: give it and its directory to "
-			"this user "
-			"(chown). Do not go on without it: it knows what this node has granted",
-			f->path);
-		return -EACCES;
-	}
+	if (f->fd < 0 && errno == EACCES)
+		return of_another_user(f, why, why_bytes);
 	if (missing) {
 		what = "make the file";
 		f->fd = make_file(f->path);
@@ -449,10 +476,11 @@ static bool other_masters(const struct membership *want, const struct membership
 	return false;
 }
 
-static int check_config(const struct membership *want, const struct membership *found,
-	const char *path, char *why, size_t why_bytes)
+static int check_config(const struct membership *want, const struct state *file, const char *path,
+	char *why, size_t why_bytes)
 {
-	if (found->epoch == 1 && other_masters(want, found)) {
+	const struct membership *found = &file->reg.committed;
+	if ((found->epoch == 1 || state_was_always_alone(file)) && other_masters(want, found)) {
 		(void)snprintf(why, why_bytes,
 			"%s was written with other --masters (%u of them, this start has %u, or "
 			"other ids): start it with the former, and change them with "
@@ -509,5 +537,5 @@ int state_check(const struct state *want, const struct state *found, const char 
 	}
 	if (found->reg.committed.epoch == 0)
 		return 0;
-	return check_config(&want->reg.committed, &found->reg.committed, path, why, why_bytes);
+	return check_config(&want->reg.committed, found, path, why, why_bytes);
 }

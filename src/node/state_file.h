@@ -25,10 +25,20 @@ struct state {
 	/* Each start writes its incarnation before anybody hears of it. False: written by an
 	 * earlier release, whose last start may have written nothing. */
 	bool starts_noted;
-	/* This node has had another address. In the first configuration only its own hello tells
-	 * the others, and it cannot know whether all have heard that. */
+	/* This node has had another address, and cannot know whether all have heard that. */
 	bool has_moved;
+	bool has_joined; /* the configuration came from --join, or the first release wrote it beside
+			    that option */
+	/* Masters that the options have at another address, where nobody has heard them yet; id 0:
+	 * none. In the first configuration these are written in their place. A load leaves them
+	 * empty. */
+	struct member unheard[MASTERS_MAX];
 };
+
+/* Master @id is where the configuration has it. */
+void state_heard(struct state *s, uint8_t id);
+/* Its node has no other member, and has always been the only master. */
+bool state_was_always_alone(const struct state *s);
 
 struct state_file {
 	int fd;
@@ -66,8 +76,8 @@ void state_file_close(struct state_file *f);
 
 /* 0, or -EINVAL: @found belongs to another node or cluster than @want, or to other constants (those
  * of its committed configuration; a constant of 0 in @want was not said and is not compared, nor is
- * --max-lease after the first configuration); or that is the first one (epoch 1) and names masters
- * of other ids (n_masters 0 in @want: not said). Addresses may differ. @why says what differs and
- * what to do about it. @path names the file in the sentence. */
+ * --max-lease after the first configuration); or that is the first one (epoch 1), or of a node that
+ * was always alone, and names masters of other ids (n_masters 0 in @want: not said). Addresses may
+ * differ. @why says what differs and what to do about it. @path names the file in the sentence. */
 int state_check(const struct state *want, const struct state *found, const char *path, char *why,
 	size_t why_bytes);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Machines get new addresses: one by one while clients hold locks, and all at once."""
-from harness import PATIENT, Cluster, TestCase, as_map, eventually, free_address, main, node_rows
+from harness import PATIENT, Cluster, Node, TestCase, as_map, eventually, free_address, main, node_rows
 
 OPTIONS = {"max_lease": 600000, "attempt_time": 250, **PATIENT}
 
@@ -85,6 +85,27 @@ class Addresses(TestCase):
         self.assert_known(cluster)
         cluster.close()
 
+    def await_replica(self, node: Node) -> None:
+        with node.client() as client:
+            eventually(lambda: node_rows(client).get(4, {}).get(b"role") == b"replica", "it knows of the change")
+
+    def test_it_restarts_before_it_has_heard_of_that_change(self) -> None:
+        cluster = self.cluster_of(3)
+        first = cluster[1]
+        with first.client() as client:
+            self.assertEqual(client.cmd("SETNODES", "MAXLEASE", 700000), b"OK")
+        cluster.add_node(join=cluster[2], max_lease=None)
+        self.assertEqual(first.terminate(), 0)
+        with cluster[2].client() as client:  # the answer would wait for the first master
+            client.send("SETNODES", "MASTERS", 1, 2, 3, "REPLICAS", 4)
+            self.await_replica(cluster[2])
+        first.peer_address = free_address()
+        first.start().kill()
+        first.start()
+        self.await_replica(first)
+        self.assert_known(cluster)
+        cluster.close()
+
     def test_the_first_change_follows_a_move_of_the_last_master(self) -> None:
         """Danger: nobody dials it, so nobody learns its address, and SETNODES stays refused."""
         cluster = self.cluster_of(3)
@@ -106,16 +127,31 @@ class Addresses(TestCase):
         cluster.close()
 
     def test_a_restart_before_anybody_has_heard_of_the_move(self) -> None:
-        """Danger: its file has the new address, so it tells nobody, and the others dial the old one for ever."""
+        """Danger: its file has the new addresses, so it tells nobody, or at addresses that the others get later."""
         cluster = self.cluster_of(3)
         first = cluster[1]
         self.assertEqual(first.terminate(), 0)
         first.peer_address = free_address()
+        first.options["masters"] = f"1={first.peer_address},2={free_address()},3={free_address()}"
         first.start()
         first.kill()
         first.start()
         cluster.wait_active()
-        self.assert_known(cluster)
+        cluster.close()
+
+    def test_an_address_that_is_told_and_cannot_be_dialled(self) -> None:
+        """As behind NAT. Danger: the address of the options is never tried again."""
+        cluster = self.cluster_of(3)
+        _, second, last = cluster.nodes
+        listens_at = second.peer_address
+        for node in (second, last):
+            node.options["masters"] = cluster.masters(node)
+        self.assertEqual(second.terminate(), 0)
+        second.start(peer_listen=free_address(), masters=None)
+        eventually(lambda: "node 2 has moved" in last.log(), "it is told")
+        self.assertEqual(second.terminate(), 0)
+        second.start(peer_listen=listens_at, peer_advertise=free_address())
+        cluster.wait_active()
         cluster.close()
 
     def test_the_first_change_follows_a_restart_with_old_options(self) -> None:

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """State files that are damaged, of somebody else, or cannot be kept: a sentence and no start, never
 a start with promises that nobody can keep. And what was there stays as it was."""
+import itertools
 import os
 import random
 import re
@@ -257,10 +258,11 @@ class Foreign(Case):
         """Danger: the advice is to go on without a file that is whole."""
         node = self.cluster[3]
         node.kill()
-        os.chmod(state_path(node), 0o400)
-        as_user = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
-        self.refused(node, state_path(node), "chown", prefix=as_user)
-        os.chmod(state_path(node), 0o600)
+        as_user = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+        for path, closed in ((state_path(node), 0o400), (node.state_dir, 0)):
+            os.chmod(path, closed)
+            self.refused(node, state_path(node), "chown", prefix=as_user)
+            os.chmod(path, 0o700)
         self.welcome_again(node)
 
     def test_a_link_or_a_directory_in_its_place(self):
@@ -326,13 +328,29 @@ class PassedOver(TestCase):
         """Danger: it stays a cluster of its own, and grants the locks of the other one a second time."""
         with Cluster(1, masters=None) as cluster:
             node = cluster[1]
-            node.terminate()
-            for more in ([], ["--check-config"]):
-                done = subprocess.run([*node.command(new_cluster=False, join=harness.free_address()), *more],
-                                      capture_output=True, text=True, timeout=60, check=False)
-                self.assertNotEqual(done.returncode, 0)
-                self.assertIn("is of a cluster of this node alone", done.stderr)
-            node.start(new_cluster=False, join=node.peer_address)
+            other = harness.free_address()
+            mistakes = (({"join": other}, "is of a cluster of this node alone"),
+                        ({"masters": f"1={node.peer_address},2={other}"}, "other --masters"))
+            for longer_ms in (600000, 700000):  # each makes a later configuration
+                node.terminate()
+                for (options, said), more in itertools.product(mistakes, ([], ["--check-config"])):
+                    done = subprocess.run([*node.command(new_cluster=False, **options), *more],
+                                          capture_output=True, text=True, timeout=60, check=False)
+                    self.assertNotEqual(done.returncode, 0)
+                    self.assertIn(said, done.stderr)
+                node.start(new_cluster=False, join=node.peer_address)
+                cluster.wait_active()
+                with node.client() as client:
+                    self.assertEqual(client.cmd("SETNODES", "MAXLEASE", longer_ms), b"OK")
+
+    def test_join_may_stay_where_a_sole_master_has_recovered_by_it(self) -> None:
+        with Cluster(1, masters=None, **QUICK) as cluster:
+            node, other = cluster[1], cluster.add_node()
+            node.kill()
+            os.unlink(state_path(node))
+            for _ in range(2):
+                node.start(new_cluster=False, join=other.peer_address)
+                node.terminate()
 
     def test_its_own_file_while_it_keeps_none(self):
         with Cluster(1) as cluster:

@@ -110,6 +110,7 @@ static void assert_same(const struct state *a, const struct state *b)
 	assert_int_equal(a->clean, b->clean);
 	assert_int_equal(a->starts_noted, b->starts_noted);
 	assert_int_equal(a->has_moved, b->has_moved);
+	assert_int_equal(a->has_joined, b->has_joined);
 	assert_int_equal(a->left_ms, b->left_ms);
 }
 
@@ -160,6 +161,7 @@ static void test_state_file_extremes_round_trip(void **state)
 		.clean = true,
 		.starts_noted = true,
 		.has_moved = true,
+		.has_joined = true,
 	};
 	memset(s.cluster, 'x', CLUSTER_NAME_MAX_BYTES);
 	assert_round_trip(&s);
