@@ -560,7 +560,7 @@ LOCKER_API void locker_election_free(struct locker_election *election);
 /* Stand until elected or resigned, over all failures. Waits for nothing, so it may be called inside
  * the callback. LOCKER_USAGE: it does so, or leads. No event tells of a refusal that lasts, as of a
  * ttl_ms above the cluster's --max-lease: `locker lock` with that key and lease shows the reason.
- */
+ * The LOCKER_DEPOSED of the last term still comes, and before the next LOCKER_ELECTED. */
 LOCKER_API enum locker_outcome locker_election_campaign(struct locker_election *election);
 
 /* Stop leading or campaigning. From the call on locker_election_valid() is false; that is sent to
@@ -576,7 +576,7 @@ LOCKER_API uint64_t locker_election_token(struct locker_election *election);
 /* Who leads, as the node in use tells (@observe), which may be late: LOCKER_OK and the name in
  * ret->value, the term in ret->token; LOCKER_NONE: nobody; LOCKER_UNKNOWN: not known yet, or
  * @observe was not asked for; LOCKER_REFUSED: the node is of a version that cannot be followed,
- * or refuses this user.
+ * or refuses this user; LOCKER_MEMORY: it asks again.
  * Terms only grow, also from one node to the next. A node with a broken link may miss whole terms,
  * or say for some seconds that nobody leads. A locker_observer finds such terms, at more cost.
  * While no majority answers, the election comes to believe a node that shows no leader. */

@@ -57,6 +57,8 @@ static void run_events(struct callback *self)
 	list_remove(&e->events.link); /* another thread may have told one since its turn */
 	if (e->pending)
 		queue_events(e);
+	if (event == LOCKER_DEPOSED && e->campaigning)
+		timer_set(&e->client->timers, &e->retry, e->client->now_ns);
 	client_unlock(e->client);
 	/* Between its turn and this it may have been taken back. */
 	if (pending)
@@ -105,6 +107,8 @@ static void stand_in_line(struct locker_client *c, struct timer *t)
 	struct locker_election *e = container_of(t, struct locker_election, retry);
 	struct lock_wish wish = {.wait_ms = LINE_LEASES * e->lock->ttl_ms};
 
+	if (e->pending & 1U << LOCKER_DEPOSED)
+		return; /* until that is told, which the next ELECTED would overtake */
 	if (wish.wait_ms < LINE_MIN_MS)
 		wish.wait_ms = LINE_MIN_MS;
 	if (wish.wait_ms > WAIT_MAX_MS)
@@ -147,7 +151,8 @@ enum locker_outcome locker_election_campaign(struct locker_election *election)
 	lock_check(e->lock);
 	bool busy = e->campaigning || e->leading;
 	if (!busy) {
-		forget(e);
+		if (e->pending & 1U << LOCKER_ELECTED) /* a term that it has never heard of */
+			forget(e);
 		e->campaigning = true;
 		timer_set(&e->client->timers, &e->retry, e->client->now_ns);
 	}

@@ -32,6 +32,12 @@ static void check_in(struct follower *f, int64_t ms)
 	timer_set(&f->client->timers, &f->check, f->client->now_ns + ms * NS_PER_MS);
 }
 
+static void ask_majority_in(struct follower *f, int64_t ms)
+{
+	f->node = BEHIND;
+	look_in(f, ms);
+}
+
 static void node_is_in_touch(struct follower *f)
 {
 	f->node = IN_TOUCH;
@@ -61,6 +67,8 @@ static void set_state(struct follower *f, enum locker_outcome state, struct byte
 		kept = malloc(sizeof *kept + value.len);
 		if (!kept)
 			state = LOCKER_MEMORY;
+		if (!kept && f->node != SILENT)
+			ask_majority_in(f, PAUSE_MS);
 	}
 	if (kept) {
 		kept->bytes = value.len;
@@ -154,12 +162,6 @@ static bool node_has_shown(const struct follower *f, uint32_t hash, size_t count
 }
 
 /* ---- what the node reports ---- */
-
-static void ask_majority_in(struct follower *f, int64_t ms)
-{
-	f->node = BEHIND;
-	look_in(f, ms);
-}
 
 /* Answers that follow each other at once would stay ahead of the node for as long as writes come.
  */
@@ -299,6 +301,8 @@ static void majority_shows_holder(struct follower *f, const struct locker_reply 
 
 	f->in_trouble = false;
 	is_held(f, reply->token, value);
+	if (f->state == LOCKER_MEMORY)
+		return;
 	if (f->ahead)
 		f->catch_up_ns = f->client->now_ns + PAUSE_MS * NS_PER_MS;
 	f->ahead = !node_has_shown(f, hash, NODE_HASHES);

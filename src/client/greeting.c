@@ -22,9 +22,9 @@ void conn_greet(struct conn *conn)
 	conn->state = CONN_GREETING;
 	conn->greeted = false;
 	const char *why = credentials_greet(c->credentials, name_to_set(conn), &conn->out);
-	if (why)
+	if (why && why != GREETING_NO_MEMORY)
 		conn_fail(conn, LOCKER_REFUSED, "no password to log in with: %s", why);
-	else if (lane_is_direct(conn->lane) && resp_command(&conn->out, 1, &threads) < 0)
+	else if (why || (lane_is_direct(conn->lane) && resp_command(&conn->out, 1, &threads) < 0))
 		conn_fail(conn, LOCKER_MEMORY, "out of memory");
 }
 

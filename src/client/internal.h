@@ -477,8 +477,10 @@ void linger_begin(struct locker_client *c);
 
 /* ---- logging in ---- */
 
-/* Write the greeting of @k (NULL: nobody) to @out; @name NULL: none. NULL, or what is wrong. */
+/* Write the greeting of @k (NULL: nobody) to @out; @name NULL: none. NULL, or what is wrong: with
+ * the password, or GREETING_NO_MEMORY itself. */
 const char *credentials_greet(const struct credentials *k, const char *name, struct buf *out);
+extern const char GREETING_NO_MEMORY[];
 /* Does this error say that another user or password is needed? */
 bool credentials_refused(struct bytes error);
 /* @error for a person: a node's answer to a HELLO without a login is about the protocol. */

@@ -29,7 +29,8 @@ static void take_report(struct locker_observer *o, struct locker_reply *ret)
 		return;
 	}
 	o->changed = false;
-	reply_usage(ret, o->follower.state, "");
+	reply_usage(
+		ret, o->follower.state, o->follower.state == LOCKER_MEMORY ? "out of memory" : "");
 	list_remove(&o->callback.link); /* another thread may have told of one since its turn */
 	if (o->trouble)
 		client_callback(o->follower.client, &o->callback);

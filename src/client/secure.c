@@ -131,6 +131,8 @@ enum locker_outcome credentials_new(const struct locker_security *s, struct cred
 	return LOCKER_OK;
 }
 
+const char GREETING_NO_MEMORY[] = "out of memory";
+
 const char *credentials_greet(const struct credentials *k, const char *name, struct buf *out)
 {
 	char read[SECRET_MAX_BYTES + 1];
@@ -154,7 +156,7 @@ const char *credentials_greet(const struct credentials *k, const char *name, str
 		words[n++] = bytes_str(name);
 	}
 	if (resp_command(out, n, words) < 0)
-		why = "out of memory";
+		why = GREETING_NO_MEMORY;
 	explicit_bzero(read, sizeof read);
 	return why;
 }

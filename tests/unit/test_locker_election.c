@@ -263,6 +263,20 @@ static void test_election_deposed_stands_again_when_told(void **state)
 	assert_told(3, 0, 2, 0);
 }
 
+/* Danger: the call takes back the event, and by their events two programs lead. */
+static void test_election_that_stands_again_after_a_stall_is_told_of_its_end(void **state)
+{
+	assert_int_equal(locker_election_campaign(election), LOCKER_OK);
+	elect();
+	world.now.boot_ns += 2000 * NS_PER_MS;
+	world.now.raw_ns += 2000 * NS_PER_MS;
+	assert_int_equal(locker_election_campaign(election), LOCKER_OK);
+	world_settle(&world);
+	assert_told(1, 0, 1, 0);
+	elect();
+	assert_told(2, 0, 1, 0);
+}
+
 static void test_election_at_risk_then_deposed(void **state)
 {
 	assert_int_equal(locker_election_campaign(election), LOCKER_OK);
@@ -719,6 +733,7 @@ int main(void)
 		TEST(test_election_stands_over_all_failures),
 		TEST(test_election_of_a_long_lease_waits_as_long_as_nodes_allow),
 		TEST(test_election_deposed_stands_again_when_told),
+		TEST(test_election_that_stands_again_after_a_stall_is_told_of_its_end),
 		TEST(test_election_at_risk_then_deposed),
 		TEST(test_election_withdrawn_leaves_the_line),
 		TEST(test_election_checks_an_expiry_though_the_node_repeats_it),

@@ -74,6 +74,13 @@ static void test_host_without_memory_gives_its_lock_up(void **state)
 	assert_int_equal(heard.calls, 1);
 }
 
+static void settle_without_memory(void)
+{
+	has_no_memory = true;
+	world_settle(&world);
+	has_no_memory = false;
+}
+
 static void answer_fn(void *context, const struct locker_answer *answer)
 {
 	heard.calls++;
@@ -89,10 +96,39 @@ static void test_host_without_memory_for_a_reply_hears_unknown(void **state)
 
 	assert_int_equal(locker_ask_async(world.client, &words, answer_fn, NULL), LOCKER_OK);
 	world_answer(&world, world_expect(&world, 0, "LOCK k v 900"), GRANT("7", "899"));
-	has_no_memory = true;
-	world_settle(&world);
-	has_no_memory = false;
+	settle_without_memory();
 	assert_int_equal(world_await(&world, &heard), LOCKER_UNKNOWN);
+}
+
+static void ignore_event(void *context, struct locker_election *e, enum locker_election_event event,
+	enum locker_outcome reason)
+{
+}
+
+/* Danger: nobody seems to lead until the next change. */
+static void test_host_without_memory_for_a_leader_asks_again(void **state)
+{
+	static const char holder[] = "%3\r\n$5\r\nvalue\r\n$3\r\nyou\r\n$5\r\ntoken\r\n:9\r\n"
+				     "$12\r\nremaining-ms\r\n:900\r\n";
+	const struct locker_election_options options = {.key = locker_text("k"),
+		.name = locker_text("me"),
+		.ttl_ms = 900,
+		.observe = true,
+		.on_event = ignore_event};
+	struct locker_election *election;
+
+	assert_int_equal(locker_election_new(world.client, &options, &election), LOCKER_OK);
+	world_answer(&world, world_expect(&world, 0, "OBSERVE k"),
+		">5\r\n$7\r\nobserve\r\n$1\r\nk\r\n$7\r\ngranted\r\n$3\r\nyou\r\n:9\r\n+OK\r\n");
+	for (int failures = 0; failures < 2; failures++) {
+		settle_without_memory();
+		assert_int_equal(locker_election_leader(election, NULL), LOCKER_MEMORY);
+		world_pass(&world, 250);
+		world_answer(&world, world_expect(&world, 0, "HOLDER k QUORUM"), holder);
+	}
+	world_settle(&world);
+	assert_int_equal(locker_election_leader(election, NULL), LOCKER_OK);
+	locker_election_free(election);
 }
 
 static char pipe_path[64];
@@ -133,6 +169,7 @@ int main(void)
 		TEST(test_host_keeps_its_closed_streams),
 		TEST(test_host_without_memory_gives_its_lock_up),
 		TEST(test_host_without_memory_for_a_reply_hears_unknown),
+		TEST(test_host_without_memory_for_a_leader_asks_again),
 		TEST(test_host_takes_a_signal_before_the_password_comes),
 	};
 	return cmocka_run_group_tests_name("locker_host", tests, NULL, NULL);
