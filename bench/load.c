@@ -34,6 +34,7 @@ struct place {
 	uint64_t key, value;
 	const struct flow *flow;
 	unsigned step;
+	bool in_flight;
 };
 
 struct conn {
@@ -91,6 +92,7 @@ static void send_step(struct conn *c, unsigned number, uint64_t due_ns)
 		.op = p->flow->steps[p->step], .place = number, .key = p->key, .value = p->value};
 
 	p->due_ns = due_ns;
+	p->in_flight = true;
 	c->ring[(c->head + c->in_flight++) % w->load->config->pipeline] = number;
 	w->in_flight++;
 	if (ask.op == OP_RELEASE && w->load->shared->released_ns)
@@ -256,6 +258,7 @@ void load_answered(struct conn *c, const struct answer *a)
 	struct place *p = &c->places[number];
 
 	c->head = (c->head + 1) % l->config->pipeline;
+	p->in_flight = false;
 	c->in_flight--;
 	w->in_flight--;
 	atomic_store_explicit(&l->answers,
@@ -313,10 +316,23 @@ static void run(struct worker *w, uint64_t start_ns)
 		fill(w);
 }
 
+static void give_up(struct worker *w, struct conn *c)
+{
+	for (unsigned i = 0; c->in_flight > 0 && i < w->load->config->pipeline; i++) {
+		const struct place *p = &c->places[i];
+
+		if (p->in_flight)
+			stats_count_unanswered(
+				&w->load->stats, p->flow->steps[p->step], w->now_ns - p->due_ns);
+	}
+	w->in_flight -= c->in_flight;
+	c->in_flight = 0;
+}
+
 static void over(struct worker *w)
 {
-	if (w->in_flight > 0)
-		stats_count_error(&w->load->stats, bytes_str("no-answer"), w->in_flight);
+	for (unsigned i = 0; i < w->n_conns; i++)
+		give_up(w, &w->conns[i]);
 	w->phase = PHASE_OVER;
 	io_stop(w->io);
 }
@@ -423,8 +439,8 @@ static void on_close(void *self, struct link *link)
 	w->n_live--;
 	if (w->phase == PHASE_OVER)
 		return;
-	w->in_flight -= c->in_flight;
-	c->in_flight = c->n_idle = 0;
+	give_up(w, c);
+	c->n_idle = 0;
 	if (w->phase < PHASE_RUN)
 		fail(w, address_of(c), bytes_str("closed the connection"));
 	w->load->stats.lost++;

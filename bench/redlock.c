@@ -349,8 +349,12 @@ static void loop(struct worker *w)
 		for (int i = 0; i < n; i++)
 			on_event(w, events[i].data.ptr, events[i].events);
 	}
-	if (w->busy > 0)
-		stats_count_error(&l->stats, bytes_str("no-answer"), w->busy);
+	for (unsigned i = 0; i < w->n_clients; i++) {
+		const struct client *c = &w->clients[i];
+
+		if (c->waiting > 0)
+			stats_count_unanswered(&l->stats, c->op, w->now_ns - c->due_ns);
+	}
 }
 
 void *load_run(void *arg)

@@ -46,6 +46,13 @@ void stats_count_error(struct stats *s, struct bytes word, uint64_t n)
 	}
 }
 
+void stats_count_unanswered(struct stats *s, enum op op, uint64_t waited_ns)
+{
+	histogram_add(&s->latency[op], waited_ns);
+	s->unanswered++;
+	stats_count_error(s, bytes_str("no-answer"), 1);
+}
+
 void stats_merge(struct stats *into, const struct stats *from)
 {
 	for (unsigned i = 0; i < OPS; i++)
@@ -55,6 +62,7 @@ void stats_merge(struct stats *into, const struct stats *from)
 	into->refused += from->refused;
 	into->released += from->released;
 	into->unsent += from->unsent;
+	into->unanswered += from->unanswered;
 	into->lost += from->lost;
 	for (unsigned i = 0; i < ERROR_WORDS_MAX && from->errors[i].count; i++)
 		stats_count_error(into, bytes_str(from->errors[i].word), from->errors[i].count);
@@ -66,7 +74,7 @@ uint64_t stats_answers(const struct stats *s)
 
 	for (unsigned i = 0; i < OPS; i++)
 		n += s->latency[i].count;
-	return n - s->unsent;
+	return n - s->unsent - s->unanswered;
 }
 
 /* The histograms in the order they are told; NULL behind the last. */

@@ -37,8 +37,9 @@ struct stats {
 	uint64_t granted;              /* locks */
 	uint64_t refused;              /* answered with null: held by another, or nothing to read */
 	uint64_t released;
-	uint64_t unsent; /* due, and not begun when the time was over */
-	uint64_t lost;   /* connections that ended by themselves */
+	uint64_t unsent;     /* due, and not begun when the time was over */
+	uint64_t unanswered; /* sent, and given up */
+	uint64_t lost;       /* connections that ended by themselves */
 	struct error_count errors[ERROR_WORDS_MAX];
 };
 
@@ -49,6 +50,8 @@ struct account {
 };
 
 void stats_count_error(struct stats *s, struct bytes word, uint64_t n);
+/* Its time counts, too: else the slowest requests would be missing. */
+void stats_count_unanswered(struct stats *s, enum op op, uint64_t waited_ns);
 void stats_merge(struct stats *into, const struct stats *from);
 uint64_t stats_answers(const struct stats *s);
 

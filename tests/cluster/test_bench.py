@@ -104,7 +104,11 @@ class Bench(unittest.TestCase):
             node.kill()
             out, _ = process.communicate(timeout=60)
         self.assertEqual(process.returncode, 1)
-        self.assertEqual(json.loads(out)["lost_connections"], 4)
+        result = json.loads(out)
+        self.assertEqual(result["lost_connections"], 4)
+        # The request that each one had under way is in the percentiles, and is no answer.
+        self.assertEqual(result["errors"], {"no-answer": 4})
+        self.assertEqual(sum(op["count"] for op in result["latency_us"].values()), result["answers"] + 4)
 
     def test_direct(self):
         """What comes to a thread is for keys of its own."""
