@@ -91,9 +91,8 @@ static bool printable(struct bytes b)
 	return true;
 }
 
-/* @to has room for @max bytes and a NUL. False: @rq is answered. */
-static bool take_label(struct request *rq, struct bytes b, const char *what, char *to,
-	uint8_t *ret_bytes, size_t max)
+/* False: @rq is answered. */
+static bool check_label(struct request *rq, struct bytes b, const char *what, size_t max)
 {
 	if (b.len > max) {
 		resp_error(rq->out, "LIMIT %s of %u bytes is above the limit of %zu", what, b.len,
@@ -105,6 +104,15 @@ static bool take_label(struct request *rq, struct bytes b, const char *what, cha
 			what);
 		return false;
 	}
+	return true;
+}
+
+/* @to has room for @max bytes and a NUL. False: @rq is answered. */
+static bool take_label(struct request *rq, struct bytes b, const char *what, char *to,
+	uint8_t *ret_bytes, size_t max)
+{
+	if (!check_label(rq, b, what, max))
+		return false;
 	if (b.len > 0)
 		memcpy(to, b.p, b.len);
 	to[b.len] = '\0';
@@ -186,6 +194,8 @@ static bool take_greeting(struct request *rq, struct greeting *g)
 			i += 2;
 		} else if (arg_is(rq->argv[i], "SETNAME") && i + 1 < rq->argc) {
 			g->name = ++i;
+			if (!check_label(rq, rq->argv[i], "Client names", CLIENT_NAME_MAX_BYTES))
+				return false;
 		} else {
 			resp_error(rq->out, "ERR Syntax error in HELLO option '%.*s'",
 				(int)(rq->argv[i].len < 128 ? rq->argv[i].len : 128),

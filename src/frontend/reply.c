@@ -294,10 +294,9 @@ static void reply_noquorum(struct buf *b, const struct result *r)
 	switch (r->kind) {
 	case OP_LOCK:
 	case OP_LAG:
-		advice = r->sent ? "you do not hold the lock, but the key may stay blocked for up "
-				   "to "
-				   "the ttl; retry after that"
-				 : "you do not hold the lock; nothing was sent, retry later";
+		advice = r->sent ? "this request got no lock, but the key may stay blocked for up "
+				   "to the ttl; retry after that"
+				 : "this request got no lock; nothing was sent, retry later";
 		break;
 	case OP_READ_QUORUM:
 		advice = "nothing is known about the key; retry later";
@@ -344,7 +343,10 @@ __attribute__((cold)) static void reply_outcome(struct buf *b, const struct resu
 			r->answered < r->quorum
 				? "confirmed in time"
 				: "answered, too few of them confirmed (NODES tells who votes)",
-			r->quorum, r->kind == OP_EXTEND ? ", but only while your lease lasts" : "");
+			r->quorum,
+			r->kind == OP_EXTEND   ? ", but only while your lease lasts"
+			: r->kind == OP_UPDATE ? ": without TOKEN, NOTOWNER may mean that it has"
+					       : "");
 		break;
 	case OUT_BUSY:
 		resp_error(b,

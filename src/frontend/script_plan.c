@@ -202,6 +202,10 @@ static bool call(struct lua *l, const struct lua_value *argv, unsigned argc, str
 			{.type = LUA_STRING, .text = bytes_str(seconds ? "EX" : "PX")}, argv[2]};
 		return call_set(l, w, set, sizeof set / sizeof set[0], ret);
 	}
+	bool takes_keys = arg_is(name, "DEL") || arg_is(name, "UNLINK") || arg_is(name, "EXISTS") ||
+			  arg_is(name, "MGET");
+	if (argc > 2 && !takes_keys)
+		return lua_fail(l, "it calls a command or an option that does not serve a lock");
 	for (unsigned i = 2; i < argc; i++)
 		if (!take_key(l, w, &argv[i]))
 			return false;
@@ -334,7 +338,7 @@ static bool classify(const struct trace t[STATES], struct script_plan *p)
 	} else if (!mine->exists && !takes) {
 		p->verb = PLAN_RELEASE;
 	} else if (!same && !is_extended(mine, p->value)) {
-		return refuse(p, "it takes a lock away and another one in one step");
+		return refuse(p, "it changes the value of a lock, or leaves it without an end");
 	} else if (takes) {
 		if (!same && (mine->ttl != TTL_MS || mine->ms != vacant->ms))
 			return refuse(p, "it takes and extends a lock by different times");
@@ -393,21 +397,31 @@ bool script_plan(const struct plan_input *in, struct script_plan *ret)
 	return plan(in, false, ret);
 }
 
-bool script_is_understood(struct bytes text, const char **ret_why)
+enum { TRIAL_ARGS_MAX = 12 };
+
+static bool passes_trial(struct bytes text, const char *const *made_up, const char **ret_why)
 {
-	static const char *const made_up[] = {"1001", "1002", "1003", "1004", "1005", "1006"};
-	enum { N = sizeof made_up / sizeof made_up[0] };
-	struct bytes argv[N];
+	struct bytes argv[TRIAL_ARGS_MAX];
 	struct bytes keys[] = {bytes_str("k"), bytes_str("2001"), bytes_str("2002")};
-	for (unsigned i = 0; i < N; i++)
-		argv[i] = bytes_str(made_up[i]);
 	struct script_plan p;
-	struct plan_input in = {.text = text, .keys = keys, .argv = argv, .n_keys = 1, .n_argv = N};
+	struct plan_input in = {.text = text, .keys = keys, .argv = argv, .n_keys = 1};
+	for (; in.n_argv < TRIAL_ARGS_MAX && made_up[in.n_argv] != NULL; in.n_argv++)
+		argv[in.n_argv] = bytes_str(made_up[in.n_argv]);
 	bool ok = plan(&in, true, &p);
 	*ret_why = p.why;
 	/* Some give what belongs to a lock as further keys. */
 	in.n_keys = 3;
 	return ok || plan(&in, true, &p);
+}
+
+bool script_is_understood(struct bytes text, const char **ret_why)
+{
+	static const char *const usual[TRIAL_ARGS_MAX] = {
+		"1001", "1002", "1003", "1004", "1005", "1006"};
+	/* For a script that takes more arguments, or makes seconds of one. */
+	static const char *const round[TRIAL_ARGS_MAX] = {"1000", "2000", "3000", "4000", "5000",
+		"6000", "7000", "8000", "9000", "10000", "11000", "12000"};
+	return passes_trial(text, usual, ret_why) || passes_trial(text, round, ret_why);
 }
 
 void plan_look(struct buf *b, bool resp3, const struct plan_input *in, bool mine, uint64_t left_ns)

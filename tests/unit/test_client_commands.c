@@ -291,7 +291,7 @@ static void test_client_commands_outcomes_are_told_apart(void **state)
 		{"RELEASE $ v", {.outcome = OUT_NOTOWNER}, "-NOTOWNER "},
 		{"EXTEND $ v 10", {.outcome = OUT_NOTFOUND}, "-NOTFOUND "},
 		{"LOCK $ v 10", {.outcome = OUT_NOQUORUM, .answered = 1, .masters = 3, .quorum = 2},
-			"-NOQUORUM 1 of 3 masters reachable, 2 needed; you do not hold the lock; "
+			"-NOQUORUM 1 of 3 masters reachable, 2 needed; this request got no lock; "
 			"nothing "
 			"was sent"},
 		{"LOCK $ v 10",
@@ -300,7 +300,7 @@ static void test_client_commands_outcomes_are_told_apart(void **state)
 				.masters = 3,
 				.quorum = 2,
 				.sent = true},
-			"-NOQUORUM 1 of 3 masters answered, 2 needed; you do not hold the lock, "
+			"-NOQUORUM 1 of 3 masters answered, 2 needed; this request got no lock, "
 			"but the "
 			"key may stay blocked"},
 		{"EXTEND $ v 10", {.outcome = OUT_NOQUORUM, .masters = 3, .quorum = 2},

@@ -28,6 +28,7 @@ static void test_auth_with_one_word_and_two(void **state)
 		{"HELLO 3 AUTH kit abc SETNAME x", "%7", "kit"},
 		{"HELLO 2 SETNAME x AUTH default abc", "*14", "default"},
 		{"HELLO 3 AUTH kit xyz", WRONGPASS, NULL},
+		{"HELLO 3 AUTH kit abc SETNAME a\tb", "-ERR Client names cannot contain", NULL},
 		{"HELLO 3", "-NOAUTH HELLO must be called with the client already authenticated, ",
 			NULL},
 		{"HELLO", "-NOAUTH HELLO must be called with the client already authenticated, ",

@@ -231,6 +231,24 @@ static void test_client_scripts_what_is_no_lock_is_refused(void **state)
 	assert_int_equal(w.n_ops, 0);
 }
 
+/* Danger: a library that loads its scripts cannot use one that EVAL carries out. */
+static void test_client_scripts_load_with_seconds_or_many_arguments(void **state)
+{
+	static const char *const times[] = {
+		"'expire',KEYS[1],ARGV[2]/1000", "'pexpire',KEYS[1],ARGV[9]"};
+	struct wire *x = dial(0);
+	for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
+		char text[160];
+		(void)snprintf(text, sizeof text,
+			"if redis.call('get',KEYS[1])==ARGV[1] then return redis.call(%s) end "
+			"return 0",
+			times[i]);
+		const char *const words[] = {"SCRIPT", "LOAD", text};
+		run_words(x, 3, words);
+		expect_start(x, "$40\r\n");
+	}
+}
+
 /* What the arguments are is known when the script is run. */
 static void test_client_scripts_texts_and_bad_arguments(void **state)
 {
@@ -568,6 +586,7 @@ int main(void)
 		TEST(test_client_scripts_bad_arguments),
 		TEST(test_client_scripts_texts_are_recognised),
 		TEST(test_client_scripts_what_is_no_lock_is_refused),
+		TEST(test_client_scripts_load_with_seconds_or_many_arguments),
 		TEST(test_client_scripts_texts_and_bad_arguments),
 		TEST(test_client_scripts_look_at_a_lock),
 		TEST(test_client_scripts_tell_values_of_one_hash_apart),
