@@ -241,9 +241,6 @@ static void note_misnamed(struct node *n, uint8_t node, uint8_t misnamed)
 
 void configuration_address(struct node *n, uint8_t node, const char *addr, uint8_t misnamed)
 {
-	const struct member *known = membership_find(&n->self.config, node);
-	if (known != NULL && strcmp(known->addr, addr) == 0)
-		state_heard(&n->state, node);
 	note_misnamed(n, node, misnamed);
 	(void)snprintf(n->peers[node].addr, sizeof n->peers[node].addr, "%s", addr);
 }

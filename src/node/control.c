@@ -50,6 +50,10 @@ static void adopt(void *arg, const struct mail_adopt *link)
 	voting_met(n, link->node, link->peer_inc, link->status);
 	if (link->link_index != 0)
 		return;
+	const struct member *known = membership_find(&n->self.config, link->node);
+	if (known != NULL &&
+		(strcmp(known->addr, link->peer_addr) == 0 || strcmp(known->addr, link->addr) == 0))
+		state_heard(&n->state, link->node);
 	configuration_address(n, link->node, link->peer_addr, link->misnamed);
 	members_follows(n->members, link->node, link->follows);
 }

@@ -117,19 +117,12 @@ static void take_addresses(struct node *n)
 	for (unsigned i = 0; i < n->cfg.n_masters; i++) {
 		const struct member *said = &n->cfg.masters[i];
 		const struct member *known = membership_find(m, said->id);
-		if (known == NULL)
+		if (known == NULL || strcmp(known->addr, said->addr) == 0)
 			continue;
-		/* Also for later, when that master tells of an address which this node cannot dial.
-		 */
-		n->self.hints[n->self.n_hints++] = *said;
-		if (strcmp(known->addr, said->addr) == 0)
-			continue;
-		if (said->id == n->self.node) {
-			n->self.moved = true;
-		} else if (m->epoch == 1) {
-			n->self.hints[n->self.n_hints++] = *known;
+		n->self.moved |= said->id == n->self.node;
+		n->self.hints[n->self.n_hints++] = m->epoch == 1 ? *known : *said;
+		if (m->epoch == 1 && said->id != n->self.node)
 			n->state.unheard[i] = *known;
-		}
 	}
 	for (unsigned i = 0; i < n->cfg.n_masters && m->epoch == 1; i++)
 		m->masters[i] = n->cfg.masters[i];
@@ -215,7 +208,6 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 		n->state.has_joined = true;
 	} else {
 		config_first(c, c->peer_listen, m);
-		take_addresses(n);
 		n->self.from_options = true;
 	}
 	bool master = membership_role(m, n->self.node) == ROLE_MASTER;

@@ -30,7 +30,7 @@ struct identity {
 	/* Other addresses of members, to be tried when that of the configuration does not answer: a
 	 * machine may have moved, and an option or a file may not know it yet. */
 	unsigned n_hints;
-	struct member hints[2 * MASTERS_MAX]; /* of one id the last counts that differs */
+	struct member hints[MASTERS_MAX];
 	bool from_options; /* it has started without a file, by the first configuration */
 	bool moved;        /* others may know an earlier address of this node */
 	/* By node id: who is linked now, and by which links. */

@@ -211,6 +211,8 @@ static void hand_over(struct peering *p, struct conn *c)
 		struct target *t = target_of(p, c->node);
 		if (c->at_hint && t->hint[0] != '\0')
 			p->hooks.moved(p->hooks.arg, t->node, t->hint);
+		else if (!c->at_hint)
+			target_reached(p, t);
 		t->links = links;
 		t->absence_said = false;
 		t->dials[link].state = DIAL_UP;

@@ -65,7 +65,9 @@ struct target {
 	uint8_t node;
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];
 	char hint[MEMBER_ADDR_MAX_BYTES + 1]; /* another one, tried in turn with it; "": none */
-	bool at_hint;                         /* it is the hint's turn */
+	char before[MEMBER_ADDR_MAX_BYTES +
+		    1]; /* the hint until a dial has reached addr; "": none */
+	bool at_hint;   /* it is the hint's turn */
 	/* It dials us. As long as it does not, it is told where we are: it may not know. */
 	bool tells;
 	bool behind; /* it has answered with an earlier configuration, and is told of this one too
@@ -144,6 +146,8 @@ uint32_t target_connect_ms(const struct target *t);
 void target_dial_later(struct peering *p, struct dial *d);
 /* If this node has moved and the target would not learn of it, its next dial says so. */
 void target_tell_move(const struct peering *p, struct target *t);
+/* A link is up at its address. */
+void target_reached(const struct peering *p, struct target *t);
 void target_try_other(struct target *t);
 void target_forget_name(struct target *t);
 /* A dial has come to nothing: the next one goes to the next address. @at_hint: where it went. */

@@ -101,8 +101,29 @@ static void set_hint(const struct identity *self, struct target *t)
 	for (unsigned i = 0; i < self->n_hints; i++)
 		if (self->hints[i].id == t->node && strcmp(self->hints[i].addr, t->addr) != 0)
 			memcpy(hint, self->hints[i].addr, sizeof hint);
+	if (t->before[0] != '\0')
+		memcpy(hint, t->before, sizeof hint);
 	t->at_hint = t->at_hint && strcmp(hint, t->hint) == 0;
 	memcpy(t->hint, hint, sizeof hint);
+}
+
+/* Somebody else may get the address that it has left. */
+void target_reached(const struct peering *p, struct target *t)
+{
+	t->before[0] = '\0';
+	set_hint(p->self, t);
+}
+
+/* In the first configuration a node may tell an address that this one cannot dial, as behind NAT.
+ */
+static void change_address(const struct peering *p, struct target *t, const char *addr)
+{
+	bool is_tried = strcmp(addr, t->hint) == 0;
+	if (is_tried || t->tells || p->self->config.epoch != 1)
+		t->before[0] = '\0';
+	else if (t->before[0] == '\0')
+		memcpy(t->before, t->addr, sizeof t->before);
+	memcpy(t->addr, addr, sizeof t->addr);
 }
 
 void target_tell_move(const struct peering *p, struct target *t)
@@ -153,7 +174,8 @@ static void keep_or_drop(struct peering *p)
 			target_forget_name(t);
 		if (!is_wanted(p, t))
 			continue;
-		memcpy(t->addr, membership_find(&p->self->config, t->node)->addr, sizeof t->addr);
+		if (!target_stays(p, t))
+			change_address(p, t, membership_find(&p->self->config, t->node)->addr);
 		set_hint(p->self, t);
 		if (kept != i)
 			p->targets[kept] = *t;

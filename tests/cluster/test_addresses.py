@@ -139,21 +139,6 @@ class Addresses(TestCase):
         cluster.wait_active()
         cluster.close()
 
-    def test_an_address_that_is_told_and_cannot_be_dialled(self) -> None:
-        """As behind NAT. Danger: the address of the options is never tried again."""
-        cluster = self.cluster_of(3)
-        _, second, last = cluster.nodes
-        listens_at = second.peer_address
-        for node in (second, last):
-            node.options["masters"] = cluster.masters(node)
-        self.assertEqual(second.terminate(), 0)
-        second.start(peer_listen=free_address(), masters=None)
-        eventually(lambda: "node 2 has moved" in last.log(), "it is told")
-        self.assertEqual(second.terminate(), 0)
-        second.start(peer_listen=listens_at, peer_advertise=free_address())
-        cluster.wait_active()
-        cluster.close()
-
     def test_the_first_change_follows_a_restart_with_old_options(self) -> None:
         cluster = self.cluster_of(3)
         cluster[3].options["masters"] = cluster.masters(cluster[3])

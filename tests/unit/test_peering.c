@@ -621,6 +621,42 @@ static void silent_address_soon_gives_way_to_the_other_one(void **state)
 	(void)close(silent);
 }
 
+static void is_told_address(const char *addr)
+{
+	assert_true(membership_move(&w.self.config, 1, addr));
+	peering_retarget(w.peering);
+}
+
+static void links_to_the_other(void)
+{
+	struct hello h = hello_of(1), got;
+	struct other o = accept_one();
+	assert_true(greet(&o, &h, &got));
+	for (int i = 0; i < PATIENCE && w.links == 0; i++)
+		turn();
+	assert_int_equal(w.links, 1);
+	part(&o);
+}
+
+/* As behind NAT. Danger: the address that works is never dialled again. */
+static void told_address_that_does_not_answer_gives_way_to_the_last_one(void **state)
+{
+	is_told_address("127.0.0.1:1");
+	links_to_the_other();
+	assert_int_equal(w.moves, 1);
+}
+
+/* Danger: another node gets that address, and each hello for this one breaks its link. */
+static void address_that_was_left_is_forgotten_when_the_new_one_answers(void **state)
+{
+	is_told_address("127.0.0.1:1");
+	target_reached(w.peering, target_of(w.peering, 1));
+	is_told_address(w.other_addr);
+	assert_string_equal(target_of(w.peering, 1)->hint, "127.0.0.1:1");
+	links_to_the_other();
+	assert_string_equal(target_of(w.peering, 1)->hint, "");
+}
+
 /* Danger: each of two links turns to the other address, and so both dial the silent one again. */
 static void links_that_fail_together_leave_their_address(void **state)
 {
@@ -647,6 +683,8 @@ int main(void)
 		TEST(only_the_member_that_is_behind_is_told_the_configuration),
 		TEST(absent_master_is_dialled_once_in_an_attempt_time),
 		TEST(silent_address_soon_gives_way_to_the_other_one),
+		TEST(told_address_that_does_not_answer_gives_way_to_the_last_one),
+		TEST(address_that_was_left_is_forgotten_when_the_new_one_answers),
 		TEST(links_that_fail_together_leave_their_address),
 		TEST(another_node_at_the_address_is_asked_for_one_link_only),
 		TEST(hello_of_a_dead_twin_replaces_nobody),
