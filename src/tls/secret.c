@@ -2,8 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/sha256.h"
 #include "tls/secret.h"
 #include "tls/tls.h"
 
@@ -43,11 +42,31 @@ static __attribute__((format(printf, 2, 3))) bool refuse(
 
 /* ---- keys: HKDF (RFC 5869) with SHA-256, and no salt ---- */
 
+_Static_assert((int)SECRET_KEY_BYTES == (int)SHA256_BYTES, "a key is a digest");
+
+static void keyed_digest(const uint8_t key[SECRET_KEY_BYTES], uint8_t pad, struct bytes text,
+	uint8_t ret[SHA256_BYTES])
+{
+	uint8_t block[SHA256_BLOCK_BYTES];
+	struct sha256 s;
+	for (unsigned i = 0; i < sizeof block; i++)
+		block[i] = i < SECRET_KEY_BYTES ? key[i] ^ pad : pad;
+	sha256_init(&s);
+	sha256_add(&s, bytes_of(block, sizeof block));
+	sha256_add(&s, text);
+	sha256_end(&s, ret);
+	OPENSSL_cleanse(block, sizeof block);
+}
+
+/* RFC 2104. That of OpenSSL allocates, and may fail in the middle of a handshake. */
 static void hmac(
 	const uint8_t key[SECRET_KEY_BYTES], const void *p, size_t n, uint8_t ret[SECRET_KEY_BYTES])
 {
-	unsigned bytes = SECRET_KEY_BYTES;
-	CHECK(HMAC(EVP_sha256(), key, SECRET_KEY_BYTES, p, n, ret, &bytes) != NULL);
+	enum { INNER_PAD = 0x36, OUTER_PAD = 0x5c };
+	uint8_t inner[SHA256_BYTES];
+	keyed_digest(key, INNER_PAD, bytes_of(p, n), inner);
+	keyed_digest(key, OUTER_PAD, bytes_of(inner, sizeof inner), ret);
+	OPENSSL_cleanse(inner, sizeof inner);
 }
 
 void secret_key(const struct secret *s, const char *purpose, uint8_t ret[SECRET_KEY_BYTES])

@@ -314,6 +314,21 @@ static void keys_stay_as_they_are(void **state)
 		hex, "27dcfad0af56435b141fa1390d9ef5ce81bf14702552f64ef44eec41ad2f93e2");
 }
 
+static bool has_no_memory;
+
+static void *allocate(size_t bytes, const char *where, int line)
+{
+	return has_no_memory ? NULL : malloc(bytes);
+}
+
+/* Danger: each handshake makes a key, and one failed allocation there ends the node. */
+static void keys_need_no_memory(void **state)
+{
+	has_no_memory = true;
+	keys_stay_as_they_are(state);
+	has_no_memory = false;
+}
+
 static void a_secret_is_changed_in_three_steps(void **state)
 {
 	static const char *const steps[] = {ONE, ONE "\n" TWO, TWO "\n" ONE, TWO};
@@ -454,6 +469,8 @@ static void own_certificates_are_checked_at_the_start(void **state)
 
 int main(void)
 {
+	if (CRYPTO_set_mem_functions(allocate, NULL, NULL) != 1)
+		return 1;
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(who_has_the_secret_is_known_by_its_id),
 		cmocka_unit_test(another_secret_is_refused),
@@ -463,6 +480,7 @@ int main(void)
 		cmocka_unit_test(the_name_of_a_key_is_no_key),
 		cmocka_unit_test(garbage_is_no_handshake),
 		cmocka_unit_test(keys_stay_as_they_are),
+		cmocka_unit_test(keys_need_no_memory),
 		cmocka_unit_test(a_secret_is_changed_in_three_steps),
 		cmocka_unit_test(a_secret_may_be_typed_in_any_way),
 		cmocka_unit_test(a_wrong_file_is_named_with_its_line),
