@@ -113,8 +113,7 @@ int main(int argc, char **argv)
 	int status = serve(node);
 	notify_end();
 	/* It must not stop what is no more. */
-	(void)pthread_cancel(signals);
-	(void)pthread_join(signals, NULL);
+	signals_end(signals);
 	http_stop(http);
 	(void)locker_node_free(node);
 	/* exit() may wait for the stream that is being read. */

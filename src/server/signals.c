@@ -115,13 +115,16 @@ static bool take(int number)
 	}
 }
 
+static _Atomic bool is_over;
+
+/* 0: the thread is to end. */
 static int next_end(const sigset_t *set)
 {
 	int number = 0;
 	do
 		(void)sigwait(set, &number);
-	while (!take(number));
-	return number;
+	while (!is_over && !take(number));
+	return is_over ? 0 : number;
 }
 
 /* The first signal to end stops the node in good order, another one the process at once. But a
@@ -130,13 +133,18 @@ static void *serve(void *arg)
 {
 	sigset_t set = taken();
 	int number = next_end(&set);
+	if (number == 0)
+		return NULL;
 	log_info("%s: draining", number == SIGINT   ? "SIGINT"
 				 : number == SIGHUP ? "SIGHUP, the terminal was closed"
 						    : "SIGTERM");
 	(void)notify_say("STOPPING=1\nSTATUS=finishes what clients have asked for");
 	locker_node_stop(to.node);
-	while (next_end(&set) == SIGHUP)
-		;
+	do
+		number = next_end(&set);
+	while (number == SIGHUP);
+	if (number == 0)
+		return NULL;
 	log_warn("second signal: leaving at once");
 	_exit(LEFT_AT_ONCE);
 }
@@ -146,4 +154,12 @@ int signals_serve(struct locker_node *node, enum log_level level, pthread_t *ret
 	to.node = node;
 	to.level = level;
 	return pthread_create(ret, NULL, serve, NULL);
+}
+
+/* pthread_cancel() would load libgcc_s, and abort where it cannot. */
+void signals_end(pthread_t thread)
+{
+	is_over = true;
+	(void)pthread_kill(thread, SIGUSR2);
+	(void)pthread_join(thread, NULL);
 }

@@ -10,3 +10,5 @@
 void signals_settle(void);
 /* Start the thread that takes them. @level: what SIGUSR2 goes back to. 0, or an error number. */
 int signals_serve(struct locker_node *node, enum log_level level, pthread_t *ret);
+/* Returns when that thread has ended. */
+void signals_end(pthread_t thread);
