@@ -83,6 +83,16 @@ static uint64_t restart_left_ms(const struct shard *s)
 	return (s->status.until_mclk - s->now.mclk) / 1000000;
 }
 
+/* Of all waits that may follow each other. */
+static uint64_t vote_within_ms(const struct shard *s)
+{
+	bool waits = s->status.status == NODE_QUARANTINE || s->status.status == NODE_RESYNC;
+	if (!waits || s->status.vote_mclk <= s->status.until_mclk ||
+		s->status.vote_mclk <= s->now.mclk)
+		return restart_left_ms(s);
+	return (s->status.vote_mclk - s->now.mclk) / 1000000;
+}
+
 static const char *role_name(const struct shard *s, uint8_t node)
 {
 	switch (membership_role(&s->cfg.members, node)) {
@@ -304,6 +314,7 @@ static unsigned node_gauges(
 		{"epoch", (int64_t)m->epoch},
 		{"masters_epoch", (int64_t)m->masters_epoch},
 		{"restart_remaining_ms", (int64_t)restart_left_ms(s)},
+		{"vote_within_ms", (int64_t)vote_within_ms(s)},
 		{"quorum", m->n_masters / 2 + 1},
 		{"masters", m->n_masters},
 		{"replicas", m->n_replicas},

@@ -60,6 +60,7 @@ struct collector {
 	struct decoded incoming[TOPICS], last[TOPICS];
 
 	struct rounds pulses;
+	uint64_t unsent; /* a bit for each shard that has not been sent the current one */
 	unsigned silent; /* shards that have not answered the current one */
 	enum collected pulse;
 	struct node_turns turns;
@@ -313,15 +314,26 @@ static void finish_pulse(struct collector *c, enum collected result)
 }
 
 /* A shard that hangs takes no queries after a while. One that has ended does not hang. */
-static void start_pulse(struct collector *c)
+static void send_pulses(struct collector *c)
 {
 	static const struct node_question question = {.about = ABOUT_PULSE};
+	for (uint64_t left = c->unsent; left != 0; left &= left - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(left);
+		c->next_shard = shard;
+		int r = send(c, PULSE, c->pulses.current, &question);
+		c->silent -= r == -ESHUTDOWN;
+		if (r == 0 || r == -ESHUTDOWN)
+			c->unsent &= ~(UINT64_C(1) << shard);
+	}
+}
+
+static void start_pulse(struct collector *c)
+{
 	unsigned shards = node_shards(c->node);
 	rounds_start(&c->pulses, c->now_ms);
 	c->silent = shards;
-	c->next_shard = 0;
-	for (unsigned i = 0; i < shards; i++)
-		c->silent -= send(c, PULSE, c->pulses.current, &question) == -ESHUTDOWN;
+	c->unsent = shards < 64 ? (UINT64_C(1) << shards) - 1 : UINT64_MAX;
+	send_pulses(c);
 	if (shards == 0)
 		finish_pulse(c, COLLECT_NO_NODE);
 }
@@ -330,6 +342,8 @@ static void work_pulse(struct collector *c)
 {
 	if (node_turned(c->node, &c->turns) || node_shards(c->node) == 0 || c->turned_ms == 0)
 		c->turned_ms = c->now_ms;
+	if (c->pulses.running)
+		send_pulses(c);
 	if (c->pulses.running && c->silent == 0)
 		finish_pulse(
 			c, c->now_ms - c->turned_ms < TURN_MS ? COLLECT_DONE : COLLECT_TIMEOUT);

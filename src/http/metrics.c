@@ -29,6 +29,9 @@ static const struct row stats_rows[] = {
 	{"slots_in_sync", "locker_slots_in_sync", "",
 		"Slots in sync with the present masters; of a replica: copied."},
 	{"restart_remaining_ms", "locker_restart_remaining_seconds", "",
+		"How long this master's present wait after its start lasts at most: quarantine, or "
+		"resync."},
+	{"vote_within_ms", "locker_vote_within_seconds", "",
 		"How long this master waits after its start, at most, until it votes."},
 	{"max_lease_ms", "locker_max_lease_seconds", "", "The longest lease."},
 	{"leases", "locker_leases", "", "Locks held, as this node's copy has them."},
@@ -112,7 +115,7 @@ static const struct row stats_rows[] = {
 	{"client_output_limit_disconnections", "locker_limit_hits_total", "limit=\"client_output\"",
 		NULL},
 	{"acl_access_denied_auth", "locker_access_denied_total", "reason=\"auth\"",
-		"Refused for want of a user or password (auth), of the right to a command "
+		"Refused for a wrong user or password (auth), for want of the right to a command "
 		"(command), or to a key (key)."},
 	{"acl_access_denied_cmd", "locker_access_denied_total", "reason=\"command\"", NULL},
 	{"acl_access_denied_key", "locker_access_denied_total", "reason=\"key\"", NULL},

@@ -33,7 +33,7 @@ bool ready_write(const struct report *r, struct buf *why)
 	struct bytes state = text_of(stats, "state"), role = text_of(stats, "member_role");
 	int64_t slots = number_of(stats, "slots"), quorum = number_of(nodes, "quorum");
 	int64_t votes = voting(nodes, false), late = voting(nodes, true);
-	int64_t left_ms = number_of(stats, "restart_remaining_ms");
+	int64_t left_ms = number_of(stats, "vote_within_ms");
 	if (is(role, "master") && !is(state, "active")) {
 		put(why,
 			"not ready: this master was started lately and votes in %" PRId64

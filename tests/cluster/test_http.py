@@ -284,6 +284,16 @@ class Start(TestCase):
             process.communicate(timeout=60)
         self.assertEqual(process.returncode, 0)
 
+    def test_ready_promises_no_vote_at_the_end_of_the_quarantine(self) -> None:
+        """After a crash of all masters the wait for the forgotten leases follows."""
+        with Cluster(3, start=False, max_lease=600000, attempt_time=20000) as cluster:
+            node = cluster[1]
+            node.start(http=(address := free_address()), new_cluster=False)
+
+            def bound() -> re.Match[str] | None:
+                return re.search(r"in all after (\d+) s at most", get(address, "/ready")[2])
+            self.assertGreater(int(eventually(bound, "a bound")[1]), 300)
+
     def test_not_ready_while_votes_come_too_late(self) -> None:
         """Danger: a balancer keeps a node that grants nothing, and the next master is stopped."""
         with ProxiedCluster(3, threads=2, attempt_time=500) as cluster:

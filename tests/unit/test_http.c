@@ -25,7 +25,7 @@ static void reply_stats(const char *state, int64_t slots_voting, int64_t left_ms
 		const char *name;
 		int64_t value;
 	} numbers[] = {{"node", 1}, {"slots", 64}, {"slots_voting", slots_voting}, {"masters", 2},
-		{"restart_remaining_ms", left_ms}, {"max_lease_ms", 60500}, {"max_memory", 0},
+		{"vote_within_ms", left_ms}, {"max_lease_ms", 60500}, {"max_memory", 0},
 		{"max_leases", 4000}, {"granted", 7}, {"no_quorum", 1}, {"unknown", 2},
 		{"limit", 3}, {"replica_lag_ms", -1}, {"tls_peer_cert_expires_in_seconds", 9}};
 	size_t n = sizeof numbers / sizeof numbers[0];

@@ -61,6 +61,7 @@ groups:
         expr: >-
           sum by (job, instance) (rate(locker_operations_failed_total{reason!="limit"}[5m]))
           > 0.01 * sum by (job, instance) (rate(locker_commands_total[5m]))
+          and sum by (job, instance) (rate(locker_commands_total[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -46,6 +46,14 @@ tests:
           - {labels: '{alertname="LockerCertificateRefused"}', value: 1}
           - {labels: '{alertname="LockerReloadHangs"}', value: 1}
 
+  - name: failed probes of a node that has no commands
+    interval: 15s
+    input_series:
+      - {series: 'locker_operations_failed_total{job="locker", instance="a", reason="no_quorum"}', values: '0+1x80'}
+      - {series: 'locker_commands_total{job="locker", instance="a"}', values: '0x80'}
+    alert_rule_test:
+      - {alertname: LockerOperationsFail, eval_time: 19m, exp_alerts: []}
+
   - name: a healthy node that is restarted once
     interval: 15s
     input_series:
