@@ -472,7 +472,8 @@ enum run reply_ok(struct request *rq);
 /* Redis' glob: * ? [set] [^set] \x. At most text * pattern steps; patterns are limited to
  * PATTERN_MAX_BYTES by the callers. */
 bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case);
-/* Append formatted text, at most 1 KiB. */
+enum { TEXT_ADD_MAX_BYTES = 1024 };
+/* Append formatted text, cut to that length. Without room for that length it adds nothing. */
 void text_add(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* ---- op_mail.c ---- */

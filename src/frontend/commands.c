@@ -304,16 +304,15 @@ static enum run fail_unknown(struct request *rq)
 
 void text_add(struct buf *b, const char *format, ...)
 {
-	enum { MAX = 1024 };
 	va_list ap;
-	char *to = (char *)buf_reserve(b, MAX);
+	char *to = (char *)buf_reserve(b, TEXT_ADD_MAX_BYTES);
 	if (to == NULL)
 		return;
 	va_start(ap, format);
-	int n = vsnprintf(to, MAX, format, ap);
+	int n = vsnprintf(to, TEXT_ADD_MAX_BYTES, format, ap);
 	va_end(ap);
 	CHECK(n >= 0);
-	b->len += n < MAX ? (size_t)n : MAX - 1;
+	b->len += n < TEXT_ADD_MAX_BYTES ? (size_t)n : TEXT_ADD_MAX_BYTES - 1;
 }
 
 /* ---- dispatch ---- */

@@ -85,20 +85,24 @@ static bool no_copy(const struct shard *s, const struct engine_stats *e)
 	return e->slots_voting < e->slots || e->status == NODE_NONMEMBER;
 }
 
-static void list_clients(const struct shard *s, struct buf *text)
+/* False: out of memory. `locker acl check` would believe a list that lacks a row. */
+static bool list_clients(const struct shard *s, struct buf *text)
 {
 	const struct clients *c = s->clients;
 	uint32_t left = c->n_conns;
 	size_t half = s->cfg.output_max_bytes / 2,
 	       most = half < LIST_MAX_BYTES ? half : LIST_MAX_BYTES;
 	for (const struct list *at = c->conns.next; at != &c->conns; at = at->next, left--) {
+		if (buf_reserve(text, TEXT_ADD_MAX_BYTES) == NULL)
+			return false;
 		if (text->len > most / s->cfg.threads) {
 			text_add(
 				text, "# %u more on thread %u are not shown\n", left, s->cfg.index);
-			return;
+			break;
 		}
 		client_describe(s, container_of(at, struct client_conn, all), text);
 	}
+	return true;
 }
 
 static uint64_t kill_clients(struct shard *s, const struct ask *ask)
@@ -158,7 +162,7 @@ static void answer(struct shard *s, const struct ask *ask, struct tally *t, stru
 		tally_peers(s, t);
 		break;
 	case ASK_CLIENT_LIST:
-		list_clients(s, text);
+		t->failed |= !list_clients(s, text);
 		break;
 	case ASK_CLIENT_KILL:
 		t->killed = kill_clients(s, ask);

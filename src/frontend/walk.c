@@ -150,6 +150,9 @@ void walk_reply(const struct shard *s, const struct ask *ask, const struct tally
 			text->len);
 		return;
 	}
+	/* At once: without its head, a page of one entry would pass for a whole reply. */
+	if (buf_reserve(b, ERROR_MAX_BYTES + text->len) == NULL)
+		return;
 	uint64_t cursor = next_cursor(s, ask, t);
 	resp_array(b, 2);
 	if (ask->question == ASK_SCAN)
@@ -157,6 +160,5 @@ void walk_reply(const struct shard *s, const struct ask *ask, const struct tally
 	else
 		resp_int(b, (int64_t)cursor);
 	resp_array(b, t->keys);
-	if (text->len > 0 && buf_append(b, text->data, text->len) != 0)
-		b->len = 0; /* out of memory */
+	(void)!buf_append(b, text->data, text->len);
 }

@@ -182,7 +182,7 @@ unit_tests = [
     ['client_observe', files('test_client_observe.c'), [client_world, shard_dep]],
     ['client_nodes', files('test_client_nodes.c'), [client_world, shard_dep]],
     ['client_no_memory', files('test_client_no_memory.c'),
-        [client_world, shard_dep, declare_dependency(link_args: '-Wl,--wrap=calloc')]],
+        [client_world, shard_dep, declare_dependency(link_args: '-Wl,--wrap=calloc,--wrap=realloc')]],
     ['client_async', files('test_client_async.c'), [client_world, shard_dep]],
     ['reply_room', files('test_reply_room.c'), [client_world, shard_dep]],
     ['client_scripts', files('test_client_scripts.c'), [client_world, shard_dep]],

@@ -1,11 +1,20 @@
-/* The node finds no memory in the middle of a command. The program is linked with --wrap=calloc. */
+/* The node finds no memory in the middle of a command. The program is linked with --wrap for calloc
+ * and realloc. */
 #include "client_world.h"
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 void *__real_calloc(size_t n, size_t bytes);
 void *__wrap_calloc(size_t n, size_t bytes);
+void *__real_realloc(void *p, size_t bytes);
+void *__wrap_realloc(void *p, size_t bytes);
 
 static bool has_no_memory;
+static unsigned fails_in; /* calls of realloc(); 0: never */
+
+void *__wrap_realloc(void *p, size_t bytes)
+{
+	return fails_in > 0 && --fails_in == 0 ? NULL : __real_realloc(p, bytes);
+}
 
 void *__wrap_calloc(size_t n, size_t bytes)
 {
@@ -33,11 +42,35 @@ static void wait_without_room_for_its_reply_is_cancelled(void **state)
 	assert_int_equal(w.cancel_tag, w.ops[1].op.tag);
 }
 
+/* Danger: `locker acl check` counts too few connections that would be closed. */
+static void list_of_clients_is_whole_or_refused(void **state)
+{
+	unsigned whole = 0;
+	for (unsigned n = 1; n <= 12; n++) {
+		assert_int_equal(world_setup(state), 0);
+		struct wire *x = dial(0);
+		say(dial(1), "PING");
+		queue(x, "CLIENT LIST");
+		fails_in = n;
+		feed(x);
+		turns(2);
+		fails_in = 0;
+		if (x->open && x->link.out.data[0] != '-') {
+			expect_has(x, "id=100 ");
+			expect_has(x, "id=101 ");
+			whole++;
+		}
+		assert_int_equal(world_teardown(state), 0);
+	}
+	assert_in_range(whole, 1, 11);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			wait_without_room_for_its_reply_is_cancelled, world_setup, world_teardown),
+		cmocka_unit_test(list_of_clients_is_whole_or_refused),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
