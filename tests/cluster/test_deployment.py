@@ -113,8 +113,8 @@ class Secrets(Folder):
 
     def test_a_slip_of_the_pen_makes_no_ca(self) -> None:
         pki = os.path.join(self.folder, "pki")
-        for words, said in ((["--node", "10.0.0.1", pki + "2"], "two folders"), (["--node", "10.0.0.1:7441"], "no port"),
-                            (["--revoke", "ci"], "nothing is revoked")):
+        for words, said in ((["--node", "10.0.0.1", pki + "2"], "two folders"),
+                            (["--node", "10.0.0.1:7441"], "no port"), (["--revoke", "ci"], "nothing is revoked")):
             done = run(os.path.join(TOOLS, "certs"), pki, *words)
             self.assertEqual(done.returncode, 2, done.stderr)
             self.assertIn(said, done.stderr)
