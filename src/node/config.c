@@ -397,6 +397,6 @@ void config_help(FILE *out)
 		"given to a node that has been in use, or by a restart under the old id after the "
 		"members have\n"
 		"changed: nothing but its peers' memory stops that.\n"
-		"Exit status: 0 stopped by a signal, 1 cannot run, 2 usage.\n",
+		"Exit status: 0 stopped by a signal, 1 cannot run, 2 usage, 130 a second signal.\n",
 		out);
 }

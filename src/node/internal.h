@@ -74,7 +74,7 @@ struct shard_thread {
 	uint64_t top_n;
 	uint64_t left_ns;      /* engine_left_ns() at the end */
 	uint64_t synced_epoch; /* of struct engine_stats, at the end */
-	bool not_back;         /* not all that node.kept stands for has room */
+	int not_back;          /* why it lacks some of what node.kept stands for: -errno, or 0 */
 	char why[256];         /* why it could not start */
 };
 
@@ -384,8 +384,10 @@ void durable_good_order(struct node *n, uint32_t left_ms);
 bool kept_save(const struct node *n, uint64_t *ret_entries);
 /* Set node.kept if the last life has left a whole file. */
 void kept_find(struct node *n);
-/* Give a new shard its part of that. False: it has not all of it. */
-bool kept_take_back(const struct node *n, struct shard *s);
+/* Give a new shard its part of that. 0, or as lease_file_read(): it has not all of it. */
+int kept_take_back(const struct node *n, struct shard *s);
+/* @error: of kept_take_back(). */
+void kept_log_unusable(const struct node *n, int error);
 /* This life is in the state file, so that the file counts no more. */
 void kept_remove(const struct node *n);
 

@@ -46,6 +46,20 @@ bool kept_save(const struct node *n, uint64_t *ret_entries)
 	return r == 0;
 }
 
+void kept_log_unusable(const struct node *n, int error)
+{
+	if (error == -ECANCELED)
+		log_warn(
+			"no room for all leases that this node held when it was stopped: it starts "
+			"without them, and waits until they have ended. They are gone now: raise "
+			"--max-leases or --max-memory for the next time");
+	else
+		log_warn("%s/node-%u.leases cannot be used: %s; this node starts without the "
+			 "leases that it held",
+			n->cfg.state_dir, n->self.node,
+			error == -EBADMSG ? "it is damaged" : strerror(-error));
+}
+
 void kept_find(struct node *n)
 {
 	if (n->left_ms == 0 || membership_role(&n->self.config, n->self.node) != ROLE_MASTER)
@@ -53,10 +67,7 @@ void kept_find(struct node *n)
 	int r = lease_file_read(n->file.dir_fd, n->self.node, n->self.after_inc, NULL, NULL);
 	n->kept = r == 0;
 	if (r != 0 && r != -ENOENT)
-		log_warn("%s/node-%u.leases cannot be used: %s; this node starts without the "
-			 "leases that it held",
-			n->cfg.state_dir, n->self.node,
-			r == -EBADMSG ? "it is damaged" : strerror(-r));
+		kept_log_unusable(n, r);
 }
 
 static bool take_back(void *shard, const struct sync_entry *held)
@@ -64,9 +75,9 @@ static bool take_back(void *shard, const struct sync_entry *held)
 	return shard_restore(shard, held);
 }
 
-bool kept_take_back(const struct node *n, struct shard *s)
+int kept_take_back(const struct node *n, struct shard *s)
 {
-	return lease_file_read(n->file.dir_fd, n->self.node, n->self.after_inc, take_back, s) == 0;
+	return lease_file_read(n->file.dir_fd, n->self.node, n->self.after_inc, take_back, s);
 }
 
 void kept_remove(const struct node *n)

@@ -27,8 +27,16 @@ int replaced_check(const char *state_path, char *why, size_t why_bytes)
 {
 	char path[PATH_MAX + sizeof SUFFIX];
 	(void)snprintf(path, sizeof path, "%s" SUFFIX, state_path);
-	if (access(path, F_OK) != 0)
+	int error = access(path, F_OK) == 0 ? 0 : errno;
+	/* Of a directory that cannot be used the start tells. */
+	if (error == ENOENT || error == ENOTDIR || error == EACCES)
 		return 0;
+	if (error != 0) {
+		(void)snprintf(why, why_bytes,
+			"cannot tell whether another process has replaced this node: %s: %s", path,
+			strerror(error));
+		return -error;
+	}
 	(void)snprintf(why, why_bytes,
 		"another process has replaced this node, and two of one id can grant a lock twice. "
 		"If this one is to stay, end the other for good, then remove %s",

@@ -243,7 +243,7 @@ static int make_shard(struct shard_thread *t, char *why, size_t why_bytes)
 		return -ENOMEM;
 	}
 	t->engine = shard_engine(t->shard);
-	t->not_back = t->node->kept && !kept_take_back(t->node, t->shard);
+	t->not_back = t->node->kept ? kept_take_back(t->node, t->shard) : 0;
 	return 0;
 }
 
@@ -361,20 +361,18 @@ static void budgets_restored(struct node *n)
  * the gate. */
 static void settle_kept(struct node *n)
 {
-	bool whole = true;
+	int error = 0;
 	if (!n->kept)
 		return;
-	for (unsigned i = 0; i < n->cfg.threads; i++)
-		whole = whole && !n->threads[i].not_back;
+	for (unsigned i = 0; i < n->cfg.threads && error == 0; i++)
+		error = n->threads[i].not_back;
 	budgets_restored(n);
-	if (whole) {
+	if (error == 0) {
 		for (unsigned i = 0; i < n->cfg.threads; i++)
 			shard_restored(n->threads[i].shard);
 		return;
 	}
-	log_warn("no room for all leases that this node held when it was stopped: it starts "
-		 "without them, and waits until they have ended. They are gone now: raise "
-		 "--max-leases or --max-memory for the next time");
+	kept_log_unusable(n, error);
 	n->kept = false;
 	fill_budgets(n, n->cfg.threads);
 	for (unsigned i = 0; i < n->cfg.threads; i++) {

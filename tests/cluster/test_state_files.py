@@ -265,6 +265,16 @@ class Foreign(Case):
             os.chmod(path, 0o700)
         self.welcome_again(node)
 
+    def test_a_mark_that_cannot_be_looked_at(self) -> None:
+        """Danger: an error passes for no mark, and a replaced node votes."""
+        node = self.cluster[3]
+        node.kill()
+        mark = state_path(node) + ".replaced"
+        os.symlink(mark, mark)
+        self.refused(node, mark, "cannot tell whether")
+        os.unlink(mark)
+        self.welcome_again(node)
+
     def test_a_link_or_a_directory_in_its_place(self):
         node = self.cluster[3]
         node.kill()
