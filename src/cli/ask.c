@@ -26,12 +26,15 @@ struct locker_client *client_open(
 	char why[256];
 
 	enum locker_outcome outcome = locker_client_new(&options, &c);
-	if (outcome == LOCKER_OK && login_apply(c) == LOCKER_OK)
-		return c;
 	if (outcome == LOCKER_OK) {
+		outcome = login_apply(c);
+		if (outcome == LOCKER_OK)
+			return c;
 		(void)locker_client_free(c);
-		*ret_status = usage_error(LOGIN_UNUSABLE);
-		return NULL;
+		if (outcome != LOCKER_MEMORY) {
+			*ret_status = usage_error(LOGIN_UNUSABLE);
+			return NULL;
+		}
 	}
 	if (outcome == LOCKER_MEMORY) {
 		*ret_status = report_failure(o, STATUS_UNSURE, "error", bytes_str("out of memory"));

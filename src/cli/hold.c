@@ -69,8 +69,11 @@ static void say_of(struct hold *h, const char *subject, const char *what, const 
 {
 	FILE *line = fmemopen(h->unsaid, sizeof h->unsaid - 1, "w");
 
-	if (!line)
+	if (!line) {
+		(void)snprintf(h->unsaid, sizeof h->unsaid, "locker: %s\n", what);
+		write_if_room(h);
 		return;
+	}
 	fputs("locker: ", line);
 	plain_string(line, bytes_str(subject));
 	fprintf(line, ": %s%s", what, *why ? ": " : "");

@@ -9,6 +9,7 @@
 #include "ask.h"
 #include "base/limits.h"
 #include "fields.h"
+#include "memory_text.h"
 #include "output.h"
 #include "table.h"
 
@@ -24,8 +25,7 @@ static const struct column columns[] = {{"key", false}, {"value", false}, {"toke
 struct entry {
 	uint8_t *key;
 	size_t key_bytes;
-	char *text; /* its JSON, or its cells, each with a NUL */
-	size_t text_bytes;
+	struct buf text; /* its JSON, or its cells, each with a NUL */
 };
 
 struct listing {
@@ -89,7 +89,7 @@ static int add_entry(struct listing *l, const struct resp_value *lock)
 	}
 	struct entry *e = &l->entries[l->n];
 	*e = (struct entry){.key = malloc(key.len + 1), .key_bytes = key.len};
-	FILE *f = e->key ? open_memstream(&e->text, &e->text_bytes) : NULL;
+	FILE *f = e->key ? memory_text_open(&e->text) : NULL;
 	if (!f) {
 		free(e->key);
 		return -ENOMEM;
@@ -101,7 +101,7 @@ static int add_entry(struct listing *l, const struct resp_value *lock)
 	else
 		put_cells(f, lock);
 	l->n++;
-	return fclose(f) == 0 ? 0 : -ENOMEM;
+	return memory_text_close(f) ? 0 : -ENOMEM;
 }
 
 /* 0, -EPROTO: @locks are none, -ENOMEM. */
@@ -140,7 +140,7 @@ static void sort_entries(struct listing *l)
 	for (size_t i = 0; i < l->n; i++) {
 		if (kept > 0 && by_key(&l->entries[kept - 1], &l->entries[i]) == 0) {
 			free(l->entries[i].key);
-			free(l->entries[i].text);
+			buf_fini(&l->entries[i].text);
 		} else {
 			l->entries[kept++] = l->entries[i];
 		}
@@ -152,7 +152,7 @@ static void forget_entries(struct listing *l)
 {
 	for (size_t i = 0; i < l->n; i++) {
 		free(l->entries[i].key);
-		free(l->entries[i].text);
+		buf_fini(&l->entries[i].text);
 	}
 	l->n = 0;
 }
@@ -163,11 +163,11 @@ static int print_entries(struct listing *l)
 	int r = 0;
 
 	sort_entries(l);
-	for (size_t i = 0; i < l->n && l->table.cells; i++) {
+	for (size_t i = 0; i < l->n && (l->options.json || l->table.cells); i++) {
 		if (l->options.json)
 			fputs(l->options.in_list ? "," : "{\"reply\":[", stdout);
 		l->options.in_list = l->options.json;
-		fwrite(l->entries[i].text, 1, l->entries[i].text_bytes,
+		fwrite(l->entries[i].text.data, 1, l->entries[i].text.len,
 			l->options.json ? stdout : l->table.cells);
 	}
 	if (!l->options.json && !table_print(&l->table, stdout))

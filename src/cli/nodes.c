@@ -140,7 +140,7 @@ static void print_table(FILE *f, const struct cluster_view *c)
 		&t, columns, sizeof columns / sizeof *columns - !knows_versions(c) - !shows_tls(c));
 	for (int i = 0; i < c->n_nodes; i++)
 		add_row(&t, c, &c->nodes[i]);
-	(void)table_print(&t, f);
+	table_show(&t, f);
 	table_close(&t);
 }
 

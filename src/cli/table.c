@@ -2,8 +2,9 @@
 
 #include <stdarg.h>
 #include <stdint.h>
-#include <stdlib.h>
 #include <string.h>
+
+#include "memory_text.h"
 
 /* Of UTF-8: bytes that continue a character take no place. */
 static int columns_of(const char *text)
@@ -31,7 +32,7 @@ void table_open(struct table *t, const struct column *columns, unsigned n)
 	*t = (struct table){.columns = columns, .n = n};
 	for (unsigned i = 0; i < n; i++)
 		t->width[i] = columns_of(columns[i].name);
-	t->cells = open_memstream(&t->text, &t->bytes);
+	t->cells = memory_text_open(&t->text);
 }
 
 void table_cell(struct table *t, const char *format, ...)
@@ -48,9 +49,10 @@ void table_cell(struct table *t, const char *format, ...)
 
 static void print_rows(struct table *t, FILE *f)
 {
+	const char *text = t->text.len > 0 ? (const char *)t->text.data : "";
 	unsigned k = 0;
 
-	for (const char *cell = t->text; cell < t->text + t->bytes; cell += strlen(cell) + 1) {
+	for (const char *cell = text; cell < text + t->text.len; cell += strlen(cell) + 1) {
 		int n = columns_of(cell);
 
 		t->width[k] = n > t->width[k] ? n : t->width[k];
@@ -60,7 +62,7 @@ static void print_rows(struct table *t, FILE *f)
 		print_cell(t, f, k, t->columns[k].name);
 	t->begun = true;
 	k = 0;
-	for (const char *cell = t->text; cell < t->text + t->bytes; cell += strlen(cell) + 1) {
+	for (const char *cell = text; cell < text + t->text.len; cell += strlen(cell) + 1) {
 		print_cell(t, f, k, cell);
 		k = (k + 1) % t->n;
 	}
@@ -68,16 +70,22 @@ static void print_rows(struct table *t, FILE *f)
 
 bool table_print(struct table *t, FILE *f)
 {
-	if (!t->cells || fflush(t->cells) != 0)
+	if (!t->cells || !memory_text_flush(t->cells))
 		return false;
 	print_rows(t, f);
-	rewind(t->cells);
+	t->text.len = 0;
 	return true;
+}
+
+void table_show(struct table *t, FILE *f)
+{
+	if (!table_print(t, f))
+		fputs("(out of memory: a table is missing here)\n", f);
 }
 
 void table_close(struct table *t)
 {
 	if (t->cells)
 		(void)fclose(t->cells);
-	free(t->text);
+	buf_fini(&t->text);
 }

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "base/buf.h"
+
 enum { TABLE_COLUMNS_MAX = 16 };
 
 struct column {
@@ -17,15 +19,16 @@ struct table {
 	int width[TABLE_COLUMNS_MAX]; /* of all that was printed: what follows stands below it */
 	bool begun;                   /* its head is printed */
 	FILE *cells;                  /* NULL: out of memory */
-	char *text;
-	size_t bytes;
+	struct buf text;
 };
 
-/* table_close() is due in any case. */
+/* @t has to stay where it is. table_close() is due in any case. */
 void table_open(struct table *t, const struct column *columns, unsigned n);
 /* The next cell of the next row. What does not come from a format can be written to t->cells before
  * it, without a NUL. */
 void table_cell(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* All rows since the last call, the head before the first. False: out of memory. */
 bool table_print(struct table *t, FILE *f);
+/* The same, or a line that says that it is missing. */
+void table_show(struct table *t, FILE *f);
 void table_close(struct table *t);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "elapsed.h"
+#include "memory_text.h"
 #include "request.h"
 #include "screen.h"
 #include "top_show.h"
@@ -27,8 +28,8 @@ struct top {
 	bool on_screen;
 	bool nobody; /* answers */
 	struct screen screen;
-	char *text; /* as it was drawn last */
-	size_t bytes;
+	bool no_memory;
+	struct buf text; /* as it was drawn last */
 };
 
 static int take_words(struct top *t, int n, char **words)
@@ -54,14 +55,19 @@ static int take_words(struct top *t, int n, char **words)
 	return 0;
 }
 
+static bool lacks_memory(struct top *t)
+{
+	t->no_memory = true;
+	return false;
+}
+
 /* Write what the nodes have told. False: it cannot be written any more. */
 static bool show(struct top *t)
 {
-	free(t->text);
-	t->text = NULL;
-	FILE *f = open_memstream(&t->text, &t->bytes);
+	t->text.len = 0;
+	FILE *f = memory_text_open(&t->text);
 	if (!f)
-		return false;
+		return lacks_memory(t);
 	watch_lock(t->nodes);
 	if (t->o->json)
 		top_json(f, t->nodes);
@@ -69,11 +75,11 @@ static bool show(struct top *t)
 		top_text(f, t->nodes, t->on_screen ? screen_rows() : 0);
 	t->nobody = !top_anybody(t->nodes);
 	watch_unlock(t->nodes);
-	if (fclose(f) != 0)
-		return false;
+	if (!memory_text_close(f))
+		return lacks_memory(t);
 	if (t->on_screen)
-		return screen_draw(t->text, t->bytes);
-	fwrite(t->text, 1, t->bytes, stdout);
+		return screen_draw((const char *)t->text.data, t->text.len);
+	fwrite(t->text.data, 1, t->text.len, stdout);
 	if (!t->o->json && !t->once)
 		putchar('\n');
 	return fflush(stdout) == 0 && !ferror(stdout);
@@ -91,8 +97,8 @@ static bool wait_for_news(struct top *t, int64_t at_most_ms)
 		return true;
 	}
 	enum screen_event event = screen_wait(&t->screen, t->nodes->news_fd, ms);
-	if (event == SCREEN_DRAW && t->text)
-		return screen_draw(t->text, t->bytes);
+	if (event == SCREEN_DRAW && t->text.len > 0)
+		return screen_draw((const char *)t->text.data, t->text.len);
 	return event != SCREEN_END;
 }
 
@@ -166,7 +172,9 @@ int top_program(const struct options *o, int n, char **words)
 		watch(&t);
 	if (t.on_screen)
 		screen_close(&t.screen);
-	free(t.text);
+	buf_fini(&t.text);
+	if (t.no_memory)
+		r = -ENOMEM;
 	if (r < 0) {
 		fprintf(stderr, "locker: %s\n", strerror(-r));
 		return STATUS_UNSURE;

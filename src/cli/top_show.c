@@ -226,7 +226,7 @@ static void print_nodes(FILE *f, const struct row *rows, unsigned n)
 		cell_gauge(&t, told ? told->waiters : -1);
 		cell_gauge(&t, told ? told->clients : -1);
 	}
-	(void)table_print(&t, f);
+	table_show(&t, f);
 	table_close(&t);
 }
 
@@ -311,7 +311,7 @@ static void print_hottest(FILE *f, const struct watched *all, bool lines, unsign
 		table_cell(&t, "%s", "");
 	}
 	fputc('\n', f);
-	(void)table_print(&t, f);
+	table_show(&t, f);
 	table_close(&t);
 }
 

@@ -157,6 +157,7 @@ unit_tests = [
     ['clock', files('test_clock.c'), [io_dep]],
     ['clock_faults', files('test_clock_faults.c'), [io_dep]],
     ['census', files('test_census.c', '../../src/cli/census.c', '../../src/cli/fields.c'), [wire_dep, base_dep]],
+    ['cli_table', files('test_cli_table.c', '../../src/cli/table.c', '../../src/cli/memory_text.c'), [base_dep]],
     ['cli_guard', files('test_cli_guard.c', '../../src/cli/child.c', '../../src/cli/elapsed.c',
         '../../src/cli/helper.c', '../../src/cli/terminal.c'), [base_dep, threads]],
     ['io', files('test_io.c', 'io_world.c'), [io_dep, threads]],
