@@ -53,9 +53,9 @@
  * It opens /dev/null in place of a closed standard stream. A node reserves gigabytes of address
  * space, so mlockall() needs MCL_ONFAULT.
  * It reads users, secrets and certificates again by their names: a program that changes its
- *directory gives absolute paths. Two things it does not survive. A node that finds its own tables
- *broken aborts, for it could grant a lock twice. So does one that has no memory for a backlog
- *between its threads. */
+ * directory gives absolute paths.
+ * Two things it does not survive. A node that finds its own tables broken aborts, for it could
+ * grant a lock twice. So does one that has no memory for a backlog between its threads. */
 #pragma once
 
 #include <locker/locker.h>

@@ -65,9 +65,9 @@ struct target {
 	uint8_t node;
 	char addr[MEMBER_ADDR_MAX_BYTES + 1];
 	char hint[MEMBER_ADDR_MAX_BYTES + 1]; /* another one, tried in turn with it; "": none */
-	char before[MEMBER_ADDR_MAX_BYTES +
-		    1]; /* the hint until a dial has reached addr; "": none */
-	bool at_hint;   /* it is the hint's turn */
+	bool at_hint;                         /* it is the hint's turn */
+	/* Its address before a move: the hint until a dial has reached the new one; "": none. */
+	char before[MEMBER_ADDR_MAX_BYTES + 1];
 	/* It dials us. As long as it does not, it is told where we are: it may not know. */
 	bool tells;
 	bool behind; /* it has answered with an earlier configuration, and is told of this one too

@@ -114,8 +114,7 @@ void target_reached(const struct peering *p, struct target *t)
 	set_hint(p->self, t);
 }
 
-/* In the first configuration a node may tell an address that this one cannot dial, as behind NAT.
- */
+/* In the first configuration a node behind NAT may tell an address that nobody can dial. */
 static void change_address(const struct peering *p, struct target *t, const char *addr)
 {
 	bool is_tried = strcmp(addr, t->hint) == 0;
