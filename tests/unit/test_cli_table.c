@@ -16,7 +16,7 @@ static void assert_shown(struct table *t, const char *text)
 	FILE *f = memory_text_open(&shown);
 
 	table_show(t, f);
-	fputc('\0', f);
+	(void)fputc('\0', f);
 	assert_true(memory_text_close(f));
 	assert_string_equal((const char *)shown.data, text);
 	buf_fini(&shown);
