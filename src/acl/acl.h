@@ -110,7 +110,7 @@ unsigned acl_same_password(
 	const struct acl_user *now, const struct acl_user *was, unsigned password);
 
 /* ---- describe.c ---- */
-/* As a line of the file, without its end. */
-void acl_describe(const struct acl_user *user, struct buf *b);
-void acl_describe_keys(const struct acl_user *user, struct buf *b);
-void acl_describe_groups(const struct acl_user *user, struct buf *b);
+/* As a line of the file, without its end. False: memory has run out, and words are missing. */
+bool acl_describe(const struct acl_user *user, struct buf *b);
+bool acl_describe_keys(const struct acl_user *user, struct buf *b);
+bool acl_describe_groups(const struct acl_user *user, struct buf *b);

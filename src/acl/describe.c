@@ -2,10 +2,9 @@
 
 #define GROUPS (RIGHT_READ | RIGHT_LOCK | RIGHT_LIST | RIGHT_WATCH | RIGHT_BREAK | RIGHT_ADMIN)
 
-/* What does not fit is missing: these texts are for people, and memory is short then. */
-static void add(struct buf *b, const char *text)
+static bool add(struct buf *b, const char *text)
 {
-	(void)!buf_append(b, text, strlen(text));
+	return buf_append(b, text, strlen(text)) == 0;
 }
 
 /* The widest first, so that a description is short. */
@@ -21,51 +20,57 @@ const struct acl_group acl_groups[] = {
 	{0},
 };
 
-void acl_describe_keys(const struct acl_user *user, struct buf *b)
+bool acl_describe_keys(const struct acl_user *user, struct buf *b)
 {
+	bool whole = true;
 	for (unsigned i = 0; i < user->n_keys; i++) {
 		const struct acl_key *k = &user->keys[i];
-		add(b, i > 0 ? " " : "");
-		add(b, k->reads_only ? "%R~" : "~");
-		(void)!buf_append(b, k->text, k->bytes);
-		add(b, k->prefix ? "*" : "");
+		whole &= add(b, i > 0 ? " " : "");
+		whole &= add(b, k->reads_only ? "%R~" : "~");
+		whole &= buf_append(b, k->text, k->bytes) == 0;
+		whole &= add(b, k->prefix ? "*" : "");
 	}
+	return whole;
 }
 
-void acl_describe_groups(const struct acl_user *user, struct buf *b)
+bool acl_describe_groups(const struct acl_user *user, struct buf *b)
 {
+	bool whole = true;
 	unsigned left = user->rights & GROUPS;
 	const char *gap = "";
 	if (left == 0)
-		add(b, "-@all");
+		whole &= add(b, "-@all");
 	while (left != 0) {
 		const struct acl_group *g = acl_groups;
 		while ((g->rights & left) == 0 || (g->rights & ~user->rights) != 0)
 			g++;
-		add(b, gap);
-		add(b, "+@");
-		add(b, g->name);
+		whole &= add(b, gap);
+		whole &= add(b, "+@");
+		whole &= add(b, g->name);
 		gap = " ";
 		left &= ~(unsigned)g->rights;
 	}
+	return whole;
 }
 
-void acl_describe(const struct acl_user *user, struct buf *b)
+bool acl_describe(const struct acl_user *user, struct buf *b)
 {
+	bool whole = true;
 	char hex[SHA256_HEX_BYTES + 1];
-	add(b, "user ");
-	(void)!buf_append(b, user->name, user->name_bytes);
-	add(b, user->on ? " on" : " off");
-	add(b, user->nopass ? " nopass" : "");
-	add(b, user->cert != NULL ? " cert=" : "");
-	add(b, user->cert != NULL ? user->cert : "");
+	whole &= add(b, "user ");
+	whole &= buf_append(b, user->name, user->name_bytes) == 0;
+	whole &= add(b, user->on ? " on" : " off");
+	whole &= add(b, user->nopass ? " nopass" : "");
+	whole &= add(b, user->cert != NULL ? " cert=" : "");
+	whole &= add(b, user->cert != NULL ? user->cert : "");
 	for (unsigned i = 0; i < user->n_passwords; i++) {
 		sha256_hex(user->passwords[i], hex);
-		add(b, " #");
-		add(b, hex);
+		whole &= add(b, " #");
+		whole &= add(b, hex);
 	}
-	add(b, user->n_keys > 0 ? " " : "");
-	acl_describe_keys(user, b);
-	add(b, " ");
-	acl_describe_groups(user, b);
+	whole &= add(b, user->n_keys > 0 ? " " : "");
+	whole &= acl_describe_keys(user, b);
+	whole &= add(b, " ");
+	whole &= acl_describe_groups(user, b);
+	return whole;
 }

@@ -294,8 +294,11 @@ static int settle(struct parse *p)
 	qsort(acl->users, acl->n_users, sizeof *acl->users, compare_names);
 	buf_init(&all, 0);
 	for (unsigned i = 0; i < acl->n_users; i++) {
-		acl_describe(&acl->users[i], &all);
-		(void)!buf_append(&all, "\n", 1);
+		if (!acl_describe(&acl->users[i], &all) || buf_append(&all, "\n", 1) != 0) {
+			buf_fini(&all);
+			(void)refuse(p, "out of memory");
+			return -ENOMEM;
+		}
 	}
 	sha256_of(bytes_of(all.data, all.len), digest);
 	buf_fini(&all);

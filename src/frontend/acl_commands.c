@@ -81,6 +81,8 @@ static enum run acl_cat(struct request *rq)
 
 /* ---- LIST, GETUSER ---- */
 
+/* A text without memory is left out. The reply is then not whole, and is not sent. */
+
 static enum run acl_list(struct request *rq)
 {
 	const struct acl *acl = rq->s->cfg.acl;
@@ -89,8 +91,8 @@ static enum run acl_list(struct request *rq)
 	resp_array(rq->out, n);
 	for (unsigned i = 0; i < n; i++) {
 		line->len = 0;
-		acl_describe(acl != NULL ? &acl->users[i] : &anybody, line);
-		resp_bulk(rq->out, bytes_of(line->data, line->len));
+		if (acl_describe(acl != NULL ? &acl->users[i] : &anybody, line))
+			resp_bulk(rq->out, bytes_of(line->data, line->len));
 	}
 	if (client_unsent_bytes(rq->conn) + rq->out->len > rq->s->cfg.output_max_bytes) {
 		rq->out->len = 0;
@@ -100,13 +102,13 @@ static enum run acl_list(struct request *rq)
 }
 
 static void add_text(struct request *rq, const char *name,
-	void (*describe)(const struct acl_user *user, struct buf *b), const struct acl_user *user)
+	bool (*describe)(const struct acl_user *user, struct buf *b), const struct acl_user *user)
 {
 	struct buf *text = &rq->c->answer;
 	text->len = 0;
-	describe(user, text);
 	resp_bulk_str(rq->out, name);
-	resp_bulk(rq->out, bytes_of(text->data, text->len));
+	if (describe(user, text))
+		resp_bulk(rq->out, bytes_of(text->data, text->len));
 }
 
 /* The fields of Redis 7. */

@@ -305,7 +305,8 @@ static enum run client_info(struct request *rq)
 	struct buf *text = &rq->c->answer;
 	text->len = 0;
 	client_describe(rq->s, rq->conn, text);
-	resp_verbatim(rq->out, rq->conn->resp3, bytes_of(text->data, text->len));
+	if (text->len > 0) /* else there is no memory, and an empty reply closes the connection */
+		resp_verbatim(rq->out, rq->conn->resp3, bytes_of(text->data, text->len));
 	return RUN_DONE;
 }
 

@@ -473,8 +473,8 @@ enum run reply_ok(struct request *rq);
  * PATTERN_MAX_BYTES by the callers. */
 bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case);
 enum { TEXT_ADD_MAX_BYTES = 1024 };
-/* Append formatted text, cut to that length. Without room for that length it adds nothing. */
-void text_add(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Append formatted text, cut to that length. False: no room for that length, nothing added. */
+bool text_add(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* ---- op_mail.c ---- */
 void op_mail_send(struct shard *s, unsigned to, const struct op_request *op);

@@ -217,18 +217,17 @@ static unsigned own_port(const struct shard *s)
 	return plain == 0 && s->cfg.tls_addr != NULL ? port_of(s->cfg.tls_addr) : plain;
 }
 
-static void add_server(const struct shard *s, struct buf *b)
+static bool add_server(const struct shard *s, struct buf *b)
 {
 	uint64_t up_s = (s->now.mclk - s->started_mclk) / 1000000000;
-	text_add(b,
+	return text_add(b,
 		"# Server\r\nredis_version:" REDIS_VERSION "\r\nlocker_version:%s\r\n"
 		"server_name:locker\r\nredis_mode:standalone\r\narch_bits:64\r\n"
 		"multiplexing_api:%s\r\nprocess_id:%ld\r\nrun_id:%016llx\r\ntcp_port:%u\r\n"
-		"uptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
+		"uptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n\r\n",
 		s->cfg.version, s->env->backend != NULL ? s->env->backend : "none", (long)getpid(),
 		(unsigned long long)s->cfg.inc, own_port(s), (unsigned long long)up_s,
 		(unsigned long long)(up_s / 86400));
-	text_add(b, "\r\n");
 }
 
 /* Ports that strangers can reach, where nobody said that they should. */
@@ -383,35 +382,35 @@ static unsigned node_gauges(
 	return n + tls_gauges(s, ret + n);
 }
 
-static void add_locker(
+static bool add_locker(
 	const struct shard *s, const struct tally *t, const struct ask *ask, struct buf *b)
 {
 	struct gauge gauges[GAUGES_MAX];
 	unsigned n = node_gauges(s, t, gauges);
 	uint8_t self = s->cfg.engine.self;
-	text_add(b,
+	bool whole = text_add(b,
 		"# Locker\r\ncluster:%s\r\nnode:%u\r\nmember_role:%s\r\nstate:%s\r\nopen:%s\r\n",
 		s->cfg.cluster_name, self, role_name(s, self), state_name(own_state(s)),
 		exposed_text(s));
 	if ((ask->rights & (RIGHT_WATCH | RIGHT_ADMIN)) != 0)
-		text_add(b, "acl_digest:%s\r\n", users_digest(s, ask));
+		whole &= text_add(b, "acl_digest:%s\r\n", users_digest(s, ask));
 	for (unsigned i = 0; i < n; i++)
-		text_add(b, "%s:%lld\r\n", gauges[i].name, (long long)gauges[i].value);
-	text_add(b, "\r\n");
+		whole &= text_add(b, "%s:%lld\r\n", gauges[i].name, (long long)gauges[i].value);
+	return whole && text_add(b, "\r\n");
 }
 
-static void add_peers(const struct shard *s, const struct tally *t, struct buf *b)
+static bool add_peers(const struct shard *s, const struct tally *t, struct buf *b)
 {
 	uint8_t nodes[VIEWS_MAX];
 	unsigned n = list_nodes(s, t, nodes);
-	text_add(b, "# Peers\r\n");
+	bool whole = text_add(b, "# Peers\r\n");
 	for (unsigned i = 0; i < n; i++) {
 		const struct tally_peer *peer = tally_find(t, nodes[i]);
 		if (peer == NULL)
 			continue;
 		const struct peer_info *p = &peer->info;
 		struct node_view v = view_peer(s, t, nodes[i]);
-		text_add(b,
+		whole &= text_add(b,
 			"peer%u:state=%s,role=%s,epoch=%llu,slots_voting=%u,slots_in_sync=%u,"
 			"lag_ms=%lld,address=%s,links=%llu,heard_ms=%lld,frames_in=%llu,"
 			"frames_out=%llu,messages_in=%llu,messages_out=%llu,stale_frames=%llu,"
@@ -426,29 +425,30 @@ static void add_peers(const struct shard *s, const struct tally *t, struct buf *
 			(unsigned long long)p->bytes_out, (unsigned long long)p->msgs_dropped,
 			(unsigned long long)p->msgs_other_epoch, (unsigned long long)v.tls);
 	}
-	text_add(b, "\r\n");
+	return whole && text_add(b, "\r\n");
 }
 
-void info_text(const struct shard *s, const struct tally *t, const struct ask *ask, struct buf *b)
+bool info_text(const struct shard *s, const struct tally *t, const struct ask *ask, struct buf *b)
 {
 	uint32_t sections = ask->sections;
+	bool whole = true;
 	if ((sections & SECTION_SERVER) != 0)
-		add_server(s, b);
+		whole &= add_server(s, b);
 	if ((sections & SECTION_CLIENTS) != 0)
-		text_add(b,
+		whole &= text_add(b,
 			"# Clients\r\nconnected_clients:%llu\r\nmaxclients:%llu\r\n"
 			"blocked_clients:%llu\r\n\r\n",
 			(unsigned long long)t->clients, (unsigned long long)s->cfg.max_clients,
 			(unsigned long long)t->stats.waiters);
 	if ((sections & SECTION_MEMORY) != 0)
-		text_add(b, "# Memory\r\nused_memory:%llu\r\nmaxmemory:%llu\r\n\r\n",
+		whole &= text_add(b, "# Memory\r\nused_memory:%llu\r\nmaxmemory:%llu\r\n\r\n",
 			(unsigned long long)t->stats.memory_bytes,
 			(unsigned long long)s->cfg.max_memory);
 	if ((sections & SECTION_PERSISTENCE) != 0)
-		text_add(b,
+		whole &= text_add(b,
 			"# Persistence\r\nloading:0\r\nasync_loading:0\r\naof_enabled:0\r\n\r\n");
 	if ((sections & SECTION_STATS) != 0)
-		text_add(b,
+		whole &= text_add(b,
 			"# Stats\r\ntotal_connections_received:%llu\r\n"
 			"total_commands_processed:%llu\r\ncommands_in_flight:%llu\r\n"
 			"client_output_limit_disconnections:%llu\r\n\r\n",
@@ -456,21 +456,22 @@ void info_text(const struct shard *s, const struct tally *t, const struct ask *a
 			(unsigned long long)t->calls, (unsigned long long)t->closed_slow);
 	/* Replicas here would make Redisson send WAIT. */
 	if ((sections & SECTION_REPLICATION) != 0)
-		text_add(b, "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n");
+		whole &= text_add(b, "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n");
 	if ((sections & SECTION_LOCKER) != 0)
-		add_locker(s, t, ask, b);
+		whole &= add_locker(s, t, ask, b);
 	if ((sections & SECTION_PEERS) != 0)
-		add_peers(s, t, b);
+		whole &= add_peers(s, t, b);
 	/* That of Redis: a client would ask for slots and be sent from node to node. */
 	if ((sections & SECTION_CLUSTER) != 0)
-		text_add(b, "# Cluster\r\ncluster_enabled:0\r\n\r\n");
+		whole &= text_add(b, "# Cluster\r\ncluster_enabled:0\r\n\r\n");
 	if ((sections & SECTION_KEYSPACE) != 0) {
-		text_add(b, "# Keyspace\r\n");
+		whole &= text_add(b, "# Keyspace\r\n");
 		if (t->stats.leases > 0)
-			text_add(b, "db0:keys=%llu,expires=%llu,avg_ttl=0\r\n",
+			whole &= text_add(b, "db0:keys=%llu,expires=%llu,avg_ttl=0\r\n",
 				(unsigned long long)t->stats.leases,
 				(unsigned long long)t->stats.leases);
 	}
+	return whole;
 }
 
 /* ---- NODES ---- */

@@ -302,17 +302,18 @@ static enum run fail_unknown(struct request *rq)
 	return RUN_DONE;
 }
 
-void text_add(struct buf *b, const char *format, ...)
+bool text_add(struct buf *b, const char *format, ...)
 {
 	va_list ap;
 	char *to = (char *)buf_reserve(b, TEXT_ADD_MAX_BYTES);
 	if (to == NULL)
-		return;
+		return false;
 	va_start(ap, format);
 	int n = vsnprintf(to, TEXT_ADD_MAX_BYTES, format, ap);
 	va_end(ap);
 	CHECK(n >= 0);
 	b->len += n < TEXT_ADD_MAX_BYTES ? (size_t)n : TEXT_ADD_MAX_BYTES - 1;
+	return true;
 }
 
 /* ---- dispatch ---- */

@@ -339,7 +339,7 @@ static void reply_summary(const struct shard *s, const struct gather *g, bool re
 	resp_int(b, s->cfg.engine.self);
 }
 
-/* Where memory runs out, a text may lack lines, or @b is empty. */
+/* Where memory runs out, @b stays empty. */
 static void write_reply(
 	struct shard *s, const struct gather *g, bool resp3, size_t unsent_bytes, struct buf *b)
 {
@@ -356,8 +356,8 @@ static void write_reply(
 		break;
 	case ASK_INFO:
 		text->len = 0;
-		info_text(s, &g->tally, &g->ask, text);
-		resp_verbatim(b, resp3, bytes_of(text->data, text->len));
+		if (info_text(s, &g->tally, &g->ask, text))
+			resp_verbatim(b, resp3, bytes_of(text->data, text->len));
 		break;
 	case ASK_NODES:
 		nodes_reply(s, &g->tally, resp3, b);

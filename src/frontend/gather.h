@@ -94,7 +94,8 @@ void walk_reply(const struct shard *s, const struct ask *ask, const struct tally
 const struct tally_peer *tally_find(const struct tally *t, uint8_t node);
 /* Bits of struct ask.sections for these arguments; 0: none of them is known. */
 uint32_t info_sections(uint32_t argc, const struct bytes *argv);
-void info_text(const struct shard *s, const struct tally *t, const struct ask *ask, struct buf *b);
+/* False: memory has run out, and the text lacks lines. */
+bool info_text(const struct shard *s, const struct tally *t, const struct ask *ask, struct buf *b);
 void nodes_reply(const struct shard *s, const struct tally *t, bool resp3, struct buf *b);
 /* STATS: a shard's part, and all of it. */
 void stats_answer(const struct shard *s, struct tally *t, struct buf *text);

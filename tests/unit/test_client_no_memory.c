@@ -2,6 +2,8 @@
  * and realloc. */
 #include "client_world.h"
 
+#include <errno.h>
+
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 void *__real_calloc(size_t n, size_t bytes);
 void *__wrap_calloc(size_t n, size_t bytes);
@@ -65,12 +67,58 @@ static void list_of_clients_is_whole_or_refused(void **state)
 	assert_in_range(whole, 1, 11);
 }
 
+/* The bytes of the reply to @command if realloc() fails at its call @n; 0: the client is closed. */
+static size_t reply_bytes(void **state, const char *command, unsigned n)
+{
+	assert_int_equal(world_setup(state), 0);
+	struct wire *x = dial(0);
+	queue(x, command);
+	fails_in = n;
+	feed(x);
+	turns(2);
+	fails_in = 0;
+	size_t bytes = x->open ? x->link.out.len : 0;
+	assert_int_equal(world_teardown(state), 0);
+	return bytes;
+}
+
+/* Danger: a script reads an INFO without its `state`, or a user without the rights. */
+static void texts_are_whole_or_not_sent(void **state)
+{
+	static const char *const texts[] = {
+		"INFO", "CLIENT INFO", "ACL LIST", "ACL GETUSER default"};
+	for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+		size_t whole = reply_bytes(state, texts[i], 0);
+		unsigned closed = 0;
+		for (unsigned n = 1; n <= 12; n++) {
+			size_t bytes = reply_bytes(state, texts[i], n);
+			if (bytes != 0 && bytes != whole)
+				fail_msg("%s: %zu of %zu bytes", texts[i], bytes, whole);
+			closed += bytes == 0;
+		}
+		assert_in_range(closed, 1, 11);
+	}
+}
+
+/* Danger: two nodes with one file show two digests, and the operator looks for a difference. */
+static void digest_of_users_is_right_or_the_file_is_refused(void **state)
+{
+	(void)state;
+	static const char file[] = "user default on nopass ~* +@all\n";
+	struct acl *acl = NULL;
+	char why[256];
+	fails_in = 1;
+	assert_int_equal(acl_parse(file, sizeof file - 1, "users", &acl, why, sizeof why), -ENOMEM);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			wait_without_room_for_its_reply_is_cancelled, world_setup, world_teardown),
 		cmocka_unit_test(list_of_clients_is_whole_or_refused),
+		cmocka_unit_test(texts_are_whole_or_not_sent),
+		cmocka_unit_test(digest_of_users_is_right_or_the_file_is_refused),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
