@@ -109,6 +109,42 @@ static void test_hot_keys_are_found_among_many(void **state)
 	assert_int_equal(hot.n, HOT_KEYS);
 }
 
+static uint64_t least_count(void)
+{
+	uint64_t least = UINT64_MAX;
+	for (unsigned i = 0; i < HOT_KEYS; i++)
+		least = hot.counts[i] < least ? hot.counts[i] : least;
+	return least;
+}
+
+/* Danger: a new key takes the counter of a busy one, and that is no longer shown. */
+static void test_hot_new_key_replaces_a_least_one(void **state)
+{
+	(void)state;
+	uint64_t now = 1000 * MS;
+	unsigned replaced = 0;
+	struct prng prng;
+	char key[16];
+	prng_seed(&prng, 7);
+	for (unsigned i = 0; i < 20000; i++, now += 10 * MS) {
+		struct ranked top[1];
+		(void)hot_top(&hot, now, 1, top); /* halves the counts if that is due */
+		uint64_t least = hot.n == HOT_KEYS ? least_count() : 0;
+		bool is_new = prng_below(&prng, 2) == 0;
+		snprintf(key, sizeof key, "%u",
+			is_new ? 1000 + i : (unsigned)prng_below(&prng, 200));
+		count(now, key);
+		for (unsigned k = 0; is_new && k < hot.n; k++) {
+			if (!bytes_eq(bytes_of(hot.keys[k].key, hot.keys[k].key_bytes),
+				    bytes_str(key)))
+				continue;
+			assert_int_equal(hot.keys[k].error, least);
+			replaced += least > 0;
+		}
+	}
+	assert_true(replaced > 5000);
+}
+
 static void test_hot_ranks(void **state)
 {
 	(void)state;
@@ -194,6 +230,7 @@ int main(void)
 		cmocka_unit_test_setup(test_hot_what_is_over_is_forgotten, hot_setup),
 		cmocka_unit_test_setup(test_hot_one_operation_is_no_rate, hot_setup),
 		cmocka_unit_test_setup(test_hot_keys_are_found_among_many, hot_setup),
+		cmocka_unit_test_setup(test_hot_new_key_replaces_a_least_one, hot_setup),
 		cmocka_unit_test(test_hot_ranks),
 		WORLD(test_hot_command),
 		WORLD(test_hot_arguments),

@@ -20,12 +20,13 @@ static void halve(struct hot *h, unsigned times)
 			continue;
 		if (kept != i) {
 			h->keys[kept] = h->keys[i];
-			h->hashes[kept] = h->hashes[i];
+			h->tags[kept] = h->tags[i];
 		}
 		h->counts[kept] = h->counts[i] >> times;
 		h->keys[kept++].error >>= times;
 	}
 	h->n = kept;
+	h->unseen = 0;
 }
 
 static void age(struct hot *h, uint64_t now_ns)
@@ -47,27 +48,38 @@ static void age(struct hot *h, uint64_t now_ns)
 	h->samples = 0;
 }
 
-static uint32_t least(const struct hot *h)
+/* Counts only grow between two halvings. So one that equals the last least count is a least one,
+ * and where keys are used once, many do. */
+static uint32_t least(struct hot *h)
 {
-	uint32_t at = 0;
-	for (uint32_t i = 1; i < HOT_KEYS; i++)
-		at = h->counts[i] < h->counts[at] ? i : at;
-	return at;
+	while (h->unseen > 0)
+		if (h->counts[--h->unseen] == h->least_count)
+			return h->unseen;
+	h->least_count = UINT64_MAX;
+	for (uint32_t i = 0; i < HOT_KEYS; i++) {
+		if (h->counts[i] <= h->least_count) {
+			h->least_count = h->counts[i];
+			h->unseen = i;
+		}
+	}
+	return h->unseen;
 }
 
 static uint64_t *counter_of(struct hot *h, uint64_t hash, struct bytes key)
 {
-	for (uint32_t i = 0; i < h->n; i++)
-		if (h->hashes[i] == hash &&
-			bytes_eq(bytes_of(h->keys[i].key, h->keys[i].key_bytes), key))
+	const uint8_t tag = (uint8_t)hash, *end = h->tags + h->n;
+	for (const uint8_t *p = h->tags; (p = memchr(p, tag, (size_t)(end - p))) != NULL; p++) {
+		size_t i = (size_t)(p - h->tags);
+		if (bytes_eq(bytes_of(h->keys[i].key, h->keys[i].key_bytes), key))
 			return &h->counts[i];
+	}
 	uint32_t at = h->n;
 	if (h->n == HOT_KEYS)
 		at = least(h);
 	else
 		h->counts[h->n++] = 0;
 	struct hot_key *k = &h->keys[at];
-	h->hashes[at] = hash;
+	h->tags[at] = tag;
 	k->error = h->counts[at];
 	k->key_bytes = (uint16_t)key.len;
 	memcpy(k->key, key.p, key.len);

@@ -27,11 +27,13 @@ struct hot {
 	uint32_t spread; /* one in 1 << spread is looked at, on average */
 	uint32_t samples;
 	uint32_t n;
+	uint32_t unseen; /* so many counts, the first ones, may still equal least_count */
+	uint64_t least_count;
 	uint64_t aged_ns; /* when the counts were halved last */
 	uint64_t span_ns; /* how long they had been growing then, halved as they are */
 	struct prng prng;
 	/* Of keys[], side by side: they are searched. */
-	uint64_t hashes[HOT_KEYS];
+	uint8_t tags[HOT_KEYS];    /* a byte of the hash */
 	uint64_t counts[HOT_KEYS]; /* halved again and again: the present weighs more */
 	struct hot_key keys[HOT_KEYS];
 };
