@@ -2,6 +2,7 @@
 """From the released version to this one and back, node by node, while the cluster is in use. The
 released one is built from the history of this repository; where that is not there this is skipped."""
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -117,6 +118,20 @@ class Upgrade(TestCase):
         eventually(granted, "a lock", 60)
         self.assertGreater(time.monotonic(), asked + held[b"valid-ms"] / 1000, "held twice")
         cluster.close()
+
+    def test_a_sole_master_of_the_release_starts_with_join_and_is_warned(self) -> None:
+        """Its file does not tell whether it came by --join. Danger: the upgrade fails, or the mistake goes unseen."""
+        with AnyCluster(1, masters=None) as cluster:
+            node = cluster[1]
+            node.terminate()
+            shutil.rmtree(node.state_dir)
+            node.program = self.old
+            node.start()
+            for _ in range(2):  # the second start reads what this version has written
+                node.terminate()
+                node.program = None
+                node.start(new_cluster=False, join=harness.free_address())
+                self.assertRegex(node.log(), "warn.*--join ignored: .* a cluster of its own")
 
 
 if __name__ == "__main__":
