@@ -29,7 +29,8 @@ struct tls_context *context_new(char *why)
 		c->ssl = SSL_CTX_new(TLS_method());
 		c->bytes = bytes_new();
 	}
-	if (c == NULL || c->ssl == NULL || c->bytes == NULL) {
+	if (c == NULL || c->ssl == NULL || c->bytes == NULL ||
+		SSL_CTX_set_app_data(c->ssl, c) != 1) {
 		explain(why, "no memory for TLS");
 		tls_context_unref(c);
 		return NULL;

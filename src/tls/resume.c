@@ -16,7 +16,6 @@ static int keep(SSL *ssl, SSL_SESSION *session)
 
 void resume_begin(struct tls_context *c)
 {
-	SSL_CTX_set_app_data(c->ssl, c);
 	(void)SSL_CTX_set_session_cache_mode(
 		c->ssl, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
 	SSL_CTX_sess_set_new_cb(c->ssl, keep);

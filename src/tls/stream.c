@@ -25,14 +25,14 @@ struct tls *stream_new(struct tls_context *c, int fd)
 	t->wants = POLLIN;
 	t->context = tls_context_ref(c);
 	t->ssl = SSL_new(c->ssl);
-	BIO *bytes = t->ssl != NULL ? BIO_new(c->bytes) : NULL;
+	bool is_made = t->ssl != NULL && SSL_set_app_data(t->ssl, t) == 1;
+	BIO *bytes = is_made ? BIO_new(c->bytes) : NULL;
 	if (bytes == NULL) {
 		ERR_clear_error();
 		tls_free(t);
 		return NULL;
 	}
 	BIO_set_data(bytes, t);
-	(void)SSL_set_app_data(t->ssl, t);
 	SSL_set_bio(t->ssl, bytes, bytes);
 	return t;
 }

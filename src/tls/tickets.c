@@ -123,7 +123,6 @@ bool tickets_begin(struct tls_context *c, const char *secret, char *why)
 	(void)pthread_once(&once, make_own);
 	if (secret != NULL && !secrets_read(secret, &c->tickets, why))
 		return false;
-	SSL_CTX_set_app_data(c->ssl, c);
 	(void)SSL_CTX_set_num_tickets(c->ssl, 1);
 	return SSL_CTX_set_tlsext_ticket_key_evp_cb(c->ssl, on_ticket) == 1;
 }

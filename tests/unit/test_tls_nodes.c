@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/sha256.h"
+#include "tls/internal.h"
 #include "tls/secret.h"
 #include "tls/tls.h"
 
@@ -315,10 +316,11 @@ static void keys_stay_as_they_are(void **state)
 }
 
 static bool has_no_memory;
+static unsigned fails_in; /* allocations; 0: never */
 
 static void *allocate(size_t bytes, const char *where, int line)
 {
-	return has_no_memory ? NULL : malloc(bytes);
+	return has_no_memory || (fails_in > 0 && --fails_in == 0) ? NULL : malloc(bytes);
 }
 
 /* Danger: each handshake makes a key, and one failed allocation there ends the node. */
@@ -327,6 +329,27 @@ static void keys_need_no_memory(void **state)
 	has_no_memory = true;
 	keys_stay_as_they_are(state);
 	has_no_memory = false;
+}
+
+/* Danger: a callback of the handshake finds no connection, and the process crashes. */
+static void a_connection_is_whole_or_not_made(void **state)
+{
+	(void)state;
+	struct tls_context *c = node(1);
+	unsigned made = 0;
+	tls_free(tls_accept(c, -1)); /* what OpenSSL does once */
+	for (unsigned n = 1; n <= 40; n++) {
+		fails_in = n;
+		struct tls *t = tls_accept(c, -1);
+		fails_in = 0;
+		if (t == NULL)
+			continue;
+		assert_ptr_equal(SSL_get_app_data(t->ssl), t);
+		tls_free(t);
+		made++;
+	}
+	assert_in_range(made, 1, 39);
+	tls_context_unref(c);
 }
 
 static void a_secret_is_changed_in_three_steps(void **state)
@@ -481,6 +504,7 @@ int main(void)
 		cmocka_unit_test(garbage_is_no_handshake),
 		cmocka_unit_test(keys_stay_as_they_are),
 		cmocka_unit_test(keys_need_no_memory),
+		cmocka_unit_test(a_connection_is_whole_or_not_made),
 		cmocka_unit_test(a_secret_is_changed_in_three_steps),
 		cmocka_unit_test(a_secret_may_be_typed_in_any_way),
 		cmocka_unit_test(a_wrong_file_is_named_with_its_line),
