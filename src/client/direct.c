@@ -71,6 +71,16 @@ static bool take_ports(struct threads *t, const struct resp_value *direct)
 	return true;
 }
 
+/* Behind a port that is forwarded, the ports of the threads may be those of another service. A
+ * direct connection logs in before it can ask who is there. */
+static bool risks_password(
+	const struct locker_client *c, const struct resp_value *info, in_port_t dialled)
+{
+	const struct resp_value *address = resp_map_get(info, "address");
+
+	return c->credentials && !c->encryption && address && port_of(address) != dialled;
+}
+
 /* What the node behind @conn tells of its threads. */
 static void learn(struct node *node, const struct conn *conn, const struct resp_value *info)
 {
@@ -85,7 +95,8 @@ static void learn(struct node *node, const struct conn *conn, const struct resp_
 		node->threads->n = 0;
 	if (t.n < 2 || t.slots == 0 || run_id.len == 0 || !direct || direct->type != RESP_ARRAY ||
 		direct->num != t.n || !take_ports(&t, direct) ||
-		getpeername(conn->fd, &t.host.any, &bytes) < 0)
+		getpeername(conn->fd, &t.host.any, &bytes) < 0 ||
+		risks_password(conn->client, info, t.host.v4.sin_port))
 		return;
 	memcpy(t.run_id, run_id.p, run_id.len);
 	if (node->threads && strcmp(node->threads->run_id, t.run_id) == 0)

@@ -182,6 +182,34 @@ static void test_direct_not_to_another_node(void **state)
 	assert_read(OF_SECOND, 1);
 }
 
+/* The client logs in unless it speaks TLS, and the node says that it listens at @port. */
+static void log_in_at(int port)
+{
+	const struct locker_security kit = {.user = "kit", .password = "geheim"};
+	size_t used = strlen(infos[0]);
+
+	infos[0][1] = '6';
+	(void)snprintf(
+		infos[0] + used, sizeof infos[0] - used, "$7\r\naddress\r\n$6\r\n:%05d\r\n", port);
+	if (!world.client->encryption)
+		assert_int_equal(locker_client_secure(world.client, &kit), LOCKER_OK);
+}
+
+static void test_direct_with_a_password(void **state)
+{
+	log_in_at(world.nodes[0].port);
+	open_both();
+}
+
+/* Danger: the password goes in clear to whatever listens beside the forwarded port. */
+static void test_direct_not_with_a_password_behind_a_forwarded_port(void **state)
+{
+	log_in_at(1);
+	for (int i = 0; i < 2; i++)
+		assert_read(OF_SECOND, 0);
+	assert_int_equal(world.nodes[1].n_conns, world.client->encryption ? 1 : 0);
+}
+
 static void test_direct_not_where_it_is_refused(void **state)
 {
 	fake_refuse(&world.nodes[1]);
@@ -402,6 +430,8 @@ int main(void)
 		TEST(test_direct_update_goes_on_by_the_ordinary_connection),
 		TEST(test_direct_update_is_not_lent_back_to_a_node_that_hangs),
 		TEST(test_direct_not_to_another_node),
+		TEST(test_direct_with_a_password),
+		TEST(test_direct_not_with_a_password_behind_a_forwarded_port),
 		TEST(test_direct_not_where_it_is_refused),
 		TEST(test_direct_not_by_nonsense),
 		TEST(test_direct_that_is_closed),
