@@ -168,6 +168,9 @@ static void look_at_lease(struct holder *h)
 /* As the reason of an event, LOCKER_LOST only says that no extension has failed yet. */
 static const char *why_not_extended(enum locker_outcome reason)
 {
+	if (reason == LOCKER_REFUSED)
+		return "the nodes refuse the login or the extension: look at the user and its "
+		       "password";
 	return reason == LOCKER_LOST ? "no extension was confirmed in time"
 				     : locker_outcome_sentence(reason);
 }

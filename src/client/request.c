@@ -376,13 +376,15 @@ void request_fail(
 	struct locker_client *c, struct request *r, enum locker_outcome failure, const char *why)
 {
 	struct locker_reply reply;
+	/* This needs the operator, whatever a node has answered before. */
+	bool is_shut_out = failure == LOCKER_REFUSED || failure == LOCKER_PROTOCOL;
 
 	reply_clear(&reply);
 	reply.outcome = failure;
 	if (failure != LOCKER_CLOSED) {
 		if (r->unsure)
 			reply.outcome = changes(r) ? LOCKER_UNKNOWN : LOCKER_TIMEOUT;
-		else if (r->refusal != LOCKER_OK)
+		else if (r->refusal != LOCKER_OK && !is_shut_out)
 			reply.outcome = r->refusal;
 	}
 	(void)snprintf(reply.message, sizeof reply.message, "%s", why);
