@@ -28,9 +28,10 @@
  * which is found out as little as with free(). Of two operations on one lock at the same time the
  * later one waits for an automatic extension and is else refused with LOCKER_USAGE. A client has
  * one thread of its own, which keeps locks extended and calls back; or none, where the caller's
- * loop does that (own_loop). After fork() the child must not use a client of its parent. A thread
- * must not be cancelled inside these functions. A program that uses OpenSSL itself frees its TLS
- * clients before exit(), which takes OpenSSL from their threads.
+ * loop does that (own_loop). After fork() the child must not use a client of its parent, nor TLS at
+ * all if such a client speaks it on a thread of its own. A thread must not be cancelled inside
+ * these functions. A program that uses OpenSSL itself frees its TLS clients before exit(), which
+ * takes OpenSSL from their threads.
  *
  * CALLBACKS come one at a time, on the client's thread, or inside locker_process() and the blocking
  * functions where the client has none. Inside one, everything may be called but the functions that
@@ -143,7 +144,9 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * LOCK ... ASYNC get a connection for each wait in line. Where a node has a port for each of its
  * threads (--shard-ports), the first and the last of these connections get others beside them, one
  * for each thread, so that commands reach the thread that serves their key; where such a port
- * cannot be reached, or stops answering, they go the ordinary way.
+ * cannot be reached, or stops answering, they go the ordinary way. All of them count towards the
+ * node's --max-clients. A client with a password and without TLS dials none behind a forwarded
+ * port.
  *
  * A name with several addresses of one family stands for as many nodes: commands go on at the next
  * address as they do at the next node. A list is still better. With one name, waiters stay at a
@@ -197,7 +200,8 @@ LOCKER_API enum locker_outcome locker_client_new(
 	const struct locker_client_options *options, struct locker_client **ret);
 
 /* Who the client is, where nodes ask (--acl-file), and TLS. Each path is a file in PEM. Files are
- * read anew for later connections when they have changed, so a new certificate needs no restart. */
+ * read anew for later connections when they have changed, so a new certificate needs no restart.
+ * A relative path begins at the working directory of the call of locker_client_secure(). */
 struct locker_security {
 	const char *user;          /* NULL: "default" */
 	const char *password;      /* this, or ... */
@@ -299,7 +303,8 @@ LOCKER_API enum locker_outcome locker_call(struct locker_client *client,
 typedef void (*locker_reply_fn)(void *context, const struct locker_reply *reply);
 
 /* Send, and call back exactly once, later. LOCKER_OK: it will call; LOCKER_USAGE (also for a NULL
- * @fn), LOCKER_LIMIT, LOCKER_MEMORY: it will not. */
+ * @fn), LOCKER_LIMIT, LOCKER_MEMORY: it will not. Commands may take different connections, and run
+ * in any order, also on one key: submit one that depends on another from its callback. */
 LOCKER_API enum locker_outcome locker_submit(struct locker_client *client,
 	const struct locker_command *command, locker_reply_fn fn, void *context);
 

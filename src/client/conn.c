@@ -436,6 +436,8 @@ static void give_up(struct conn *conn)
 	take_requests(conn, &requests);
 	if (conn->lane != LANE_PULSE)
 		c->preferred = conn->node;
+	if (c->encryption && conn->failure == LOCKER_PROTOCOL)
+		encryption_doubt(c->encryption, c->now_ns);
 	bury(conn);
 	while (!list_empty(&requests)) {
 		struct request *r = take_first(&requests);
@@ -466,7 +468,8 @@ void conn_connect(struct conn *conn)
 		return;
 	}
 	if (why) {
-		note_failure(conn, LOCKER_REFUSED, why);
+		(void)snprintf(
+			conn->why, sizeof conn->why, "%.255s", why); /* no node is at fault */
 		conn->failure = LOCKER_REFUSED;
 	}
 	while (!why && tries_left(conn) > 0) {

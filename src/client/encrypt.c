@@ -10,6 +10,7 @@
 #include "client/internal.h"
 
 enum { CACERT, CERT, KEY, FILES };
+enum { DOUBT_EVERY_MS = 5000 }; /* extensions wait while the CAs of a machine are read */
 
 struct encryption {
 	char *paths[FILES];  /* NULL: none */
@@ -18,6 +19,8 @@ struct encryption {
 	struct stat
 		refused[FILES]; /* were no good. Tried again each second: they may become valid */
 	time_t refused_s;
+	bool is_doubted;
+	int64_t next_doubt_ns;
 	char *server_name;
 	bool insecure;
 	struct tls_context *context; /* NULL: never could it be made */
@@ -55,10 +58,10 @@ void encryption_free(struct encryption *e)
 }
 
 /* False: out of memory. */
-static bool copy(const char *text, char **ret)
+static bool copy(const char *path, char **ret)
 {
-	*ret = text ? strdup(text) : NULL;
-	return !text || *ret;
+	*ret = path ? path_from_root(path) : NULL;
+	return !path || *ret;
 }
 
 enum locker_outcome encryption_new(const struct locker_security *s, struct encryption **ret)
@@ -70,8 +73,9 @@ enum locker_outcome encryption_new(const struct locker_security *s, struct encry
 	if (!e)
 		return LOCKER_MEMORY;
 	e->insecure = s->insecure;
+	e->server_name = s->server_name ? strdup(s->server_name) : NULL;
 	if (!copy(s->cacert, &e->paths[CACERT]) || !copy(s->cert, &e->paths[CERT]) ||
-		!copy(s->key, &e->paths[KEY]) || !copy(s->server_name, &e->server_name)) {
+		!copy(s->key, &e->paths[KEY]) || (s->server_name && !e->server_name)) {
 		encryption_free(e);
 		return LOCKER_MEMORY;
 	}
@@ -103,11 +107,20 @@ static bool is_refused(const struct encryption *e, const struct stat now[FILES])
 	return e->context && e->refused_s == time(NULL);
 }
 
+void encryption_doubt(struct encryption *e, int64_t now_ns)
+{
+	if (now_ns < e->next_doubt_ns)
+		return;
+	e->is_doubted = true;
+	e->next_doubt_ns = now_ns + DOUBT_EVERY_MS * NS_PER_MS;
+}
+
 const char *encryption_prepare(struct encryption *e)
 {
 	struct stat now[FILES] = {0};
-	bool changed = !e->context;
+	bool changed = !e->context || e->is_doubted;
 
+	e->is_doubted = false;
 	if (!e->context && (e->is_pipe[CACERT] || e->is_pipe[CERT] || e->is_pipe[KEY]))
 		return e->why;
 	for (size_t i = 0; i < FILES; i++) {

@@ -155,6 +155,8 @@ int thread_start(pthread_t *thread, void *(*run)(void *), void *context);
 /* Moves a new @fd off a closed standard stream. A node would answer what the program prints there,
  * and each request would get the answer of the one before. -1 with errno, also if @fd is. */
 int descriptor_lift(int fd);
+/* A copy of @path that names the same file after a chdir(). NULL: out of memory. */
+char *path_from_root(const char *path);
 /* As locker_client_new(), with other clocks. */
 enum locker_outcome client_new(const struct locker_client_options *options,
 	struct client_clock clock, struct locker_client **ret);
@@ -496,6 +498,9 @@ enum locker_outcome encryption_new(const struct locker_security *s, struct encry
 void encryption_free(struct encryption *e);
 /* Before connecting: read the files that are new. NULL, or what is wrong with them. */
 const char *encryption_prepare(struct encryption *e);
+/* No node was believed. Read everything anew, now and then: the CAs of the machine may have
+ * changed, or OpenSSL has lost one in want of memory. */
+void encryption_doubt(struct encryption *e, int64_t now_ns);
 /* On a socket that is connected. False: out of memory. */
 bool encryption_begin(struct conn *conn);
 void encryption_end(struct conn *conn);

@@ -1,5 +1,5 @@
 liblocker_sources = files('ask.c', 'borrow.c', 'call.c', 'client.c', 'clock.c', 'conn.c', 'descriptor.c', 'direct.c', 'election.c', 'encrypt.c', 'follow.c', 'greeting.c', 'guard.c', 'linger.c', 'lock.c', 'lock_calls.c', 'names.c', 'observer.c',
-    'outcome.c', 'overtake.c', 'pulse.c', 'pushes.c', 'raw.c', 'request.c', 'secure.c', 'standing.c', 'stream.c', 'submit.c', 'surplus.c', 'timer.c', 'address.c') + api_sources
+    'outcome.c', 'overtake.c', 'path.c', 'pulse.c', 'pushes.c', 'raw.c', 'request.c', 'secure.c', 'standing.c', 'stream.c', 'submit.c', 'surplus.c', 'timer.c', 'address.c') + api_sources
 # What is not marked as part of the interface stays inside, also of the rooms below.
 liblocker = both_libraries('locker', liblocker_sources,
     include_directories: inc, dependencies: [lookup_dep, tls_dep, wire_dep, base_dep, threads],

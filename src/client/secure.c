@@ -122,7 +122,7 @@ enum locker_outcome credentials_new(const struct locker_security *s, struct cred
 		return LOCKER_MEMORY;
 	k->user = strdup(s->user ? s->user : "default");
 	k->password = s->password ? strdup(s->password) : NULL;
-	k->password_file = s->password_file ? strdup(s->password_file) : NULL;
+	k->password_file = s->password_file ? path_from_root(s->password_file) : NULL;
 	if (!k->user || (!k->password && !k->password_file) || !keep_what_is_no_file(k)) {
 		credentials_free(k);
 		return LOCKER_MEMORY;

@@ -96,6 +96,22 @@ static void test_secure_reads_the_file_each_time(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_REFUSED);
 }
 
+/* Danger: a daemon goes to /, and loses its locks with the first node that fails. */
+static void test_secure_finds_the_file_after_chdir(void **state)
+{
+	char path[] = "/tmp/locker-secure-XXXXXX";
+	const struct locker_security relative = {.user = "kit", .password_file = path + 5};
+
+	close(mkstemp(path));
+	write_file(path, "geheim");
+	assert_int_equal(chdir("/tmp"), 0);
+	assert_int_equal(locker_client_secure(world.client, &relative), LOCKER_OK);
+	assert_int_equal(chdir("/"), 0);
+	expect_greeting(
+		"*7\r\n$5\r\nHELLO\r\n$1\r\n3\r\n$4\r\nAUTH\r\n$3\r\nkit\r\n$6\r\ngeheim\r\n" NAME);
+	assert_int_equal(unlink(path), 0);
+}
+
 /* `--passfile <(vault ...)`: there is more than one connection, and a pipe is read once. */
 static void test_secure_keeps_what_a_pipe_said(void **state)
 {
@@ -134,6 +150,17 @@ static void test_secure_all_refuse(void **state)
 	assert_int_equal(world_await(&world, &heard), LOCKER_REFUSED);
 	assert_non_null(strstr(heard.reply.message, "WRONGPASS"));
 	assert_int_equal(heard.reply.attempts, 0);
+}
+
+/* Danger: a user that was removed hears NOTREADY, and tries on for ever. */
+static void test_secure_all_refuse_after_one_was_not_ready(void **state)
+{
+	be_kit();
+	submit(LOCKER_LOCK);
+	const struct fake_command *lock = world_expect_start(&world, 0, "LOCK k ");
+	world.nodes[0].greeting = world.nodes[1].greeting = WRONGPASS;
+	world_answer(&world, lock, "-NOTREADY this connection ends\r\n");
+	assert_int_equal(world_await(&world, &heard), LOCKER_REFUSED);
 }
 
 /* Whoever is away may take the password: that passes, and a refusal does not. */
@@ -235,9 +262,11 @@ int main(void)
 		TEST(test_secure_greets_with_user_and_password),
 		TEST(test_secure_reads_a_pipe_without_a_password_once),
 		TEST(test_secure_reads_the_file_each_time),
+		TEST(test_secure_finds_the_file_after_chdir),
 		TEST(test_secure_keeps_what_a_pipe_said),
 		TEST(test_secure_goes_on_where_one_node_refuses),
 		TEST(test_secure_all_refuse),
+		TEST(test_secure_all_refuse_after_one_was_not_ready),
 		TEST(test_secure_one_refuses_and_one_is_away),
 		TEST(test_secure_without_a_password),
 		TEST(test_secure_a_kept_lock_is_at_risk),

@@ -479,6 +479,44 @@ static void test_tls_completed_file_is_read_at_once(void **state)
 	assert_int_equal(unlink(ca), 0);
 }
 
+/* Danger: a daemon goes to /, and finds no CA for its first connection. */
+static void test_tls_files_are_found_after_chdir(void **state)
+{
+	assert_int_equal(chdir(path(".")), 0);
+	secure((struct locker_security){.cacert = "ca.crt"});
+	assert_int_equal(chdir("/"), 0);
+	expect_service(0);
+}
+
+static void test_tls_a_long_path_leaves_room_for_the_cause(void **state)
+{
+	char ca[160] = "/";
+
+	memset(ca + 1, 'x', sizeof ca - 2);
+	secure((struct locker_security){.cacert = ca});
+	expect_failure(LOCKER_REFUSED, "No such file");
+}
+
+/* Danger: the operator installs the CA, and the program refuses all nodes until its restart. */
+static void test_tls_cas_of_the_machine_are_read_anew(void **state)
+{
+	char store[] = "/tmp/locker-tls-XXXXXX";
+
+	close(mkstemp(store));
+	copy_file(path("other/ca.crt"), store);
+	assert_int_equal(setenv("SSL_CERT_FILE", store, 1), 0);
+	secure((struct locker_security){.tls = true});
+	for (int i = 0; i < 2; i++)
+		expect_failure(LOCKER_PROTOCOL, "no CA that is trusted here signed it");
+	copy_file(path("ca.crt"), store);
+	expect_failure(LOCKER_PROTOCOL, "no CA"); /* not for each dial */
+	world_pass(&world, 5000);
+	expect_failure(LOCKER_PROTOCOL, "no CA");
+	expect_service(0);
+	assert_int_equal(unsetenv("SSL_CERT_FILE"), 0);
+	assert_int_equal(unlink(store), 0);
+}
+
 static void test_tls_refuses_what_makes_no_sense(void **state)
 {
 	static const struct locker_security bad[] = {
@@ -544,6 +582,9 @@ int main(void)
 		TEST(test_tls_files_change),
 		TEST(test_tls_bad_files_are_not_read_for_each_dial),
 		TEST(test_tls_completed_file_is_read_at_once),
+		TEST(test_tls_files_are_found_after_chdir),
+		TEST(test_tls_a_long_path_leaves_room_for_the_cause),
+		TEST(test_tls_cas_of_the_machine_are_read_anew),
 		TEST(test_tls_refuses_what_makes_no_sense),
 		TEST(test_tls_struct_is_as_before),
 	};
