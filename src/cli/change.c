@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <poll.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -199,6 +200,27 @@ static void print_step(FILE *f, unsigned number, const struct resp_value *step)
 		masters);
 }
 
+/* A command waits only for the masters that it has added itself. */
+static void warn_of_fewer_votes(FILE *f, const struct plan *p, const struct cluster_view *c)
+{
+	unsigned absent = 0, leaving = 0;
+
+	for (unsigned id = 1; id <= NODE_ID_MAX; id++) {
+		bool stays = p->then[id] == PART_MASTER;
+
+		if (p->now[id] == PART_MASTER && stays && is_down(c, id))
+			absent = id;
+		if (p->now[id] == PART_MASTER && !stays && !is_down(c, id))
+			leaving = id;
+	}
+	if (absent != 0 && leaving != 0)
+		fprintf(f,
+			"warning: master %u runs, and leaves without a wait for master %u. The "
+			"next "
+			"failure may then take the majority: start %u first\n",
+			leaving, absent, absent);
+}
+
 static void print_warnings(FILE *f, const struct plan *p, const struct cluster_view *c)
 {
 	if (p->masters_then % 2 == 0)
@@ -214,6 +236,8 @@ static void print_warnings(FILE *f, const struct plan *p, const struct cluster_v
 		else
 			fprintf(f, "warning: node %u is down\n", id);
 	}
+	warn_of_fewer_votes(f, p, c);
+	(void)cluster_view_warn_begun(f, c);
 }
 
 /* @reply: what the server says to SETNODES PLAN. */
@@ -456,8 +480,9 @@ static enum status report_outcome(const struct options *o, const char *node,
 	if (outcome->reply_bytes == 0 ||
 		resp_reply_parse((const uint8_t *)outcome->reply, outcome->reply_bytes, &value, 1,
 			&n, &used) != RESP_OK) {
-		snprintf(text, sizeof text, "%s: %s; it is unknown how far it came", node,
-			outcome->why);
+		bool is_named = strncmp(outcome->why, node, strlen(node)) == 0;
+		snprintf(text, sizeof text, "%s%s%s; it is unknown how far it came",
+			is_named ? "" : node, is_named ? "" : ": ", outcome->why);
 		return report_failure(o, STATUS_UNSURE, "unknown", bytes_str(text));
 	}
 	if (value.type == RESP_ERR || value.type == RESP_BLOB_ERR)
@@ -468,9 +493,19 @@ static enum status report_outcome(const struct options *o, const char *node,
 	return status;
 }
 
-static enum status carry_out(const struct options *o, const struct wish *w, struct locker_client *c,
-	const char *node, FILE *talk)
+static void on_interrupt(int number)
 {
+	static const char text[] = "\nlocker: the node goes on with the change: see locker nodes\n";
+
+	(void)!write(STDERR_FILENO, text, sizeof text - 1);
+	(void)signal(number, SIG_DFL);
+	(void)raise(number);
+}
+
+static enum status carry_out(const struct options *o, const struct wish *w, struct locker_client *c,
+	const char *node, int64_t max_lease_ms, FILE *talk)
+{
+	static struct cluster_view after;
 	struct progress p = {.f = talk, .bar = isatty(fileno(talk)) == 1, .quiet_ms = LINE_MS};
 	static struct outcome outcome;
 	struct order order;
@@ -483,9 +518,15 @@ static enum status carry_out(const struct options *o, const struct wish *w, stru
 		return status;
 	make_order(&order, w, false);
 	outcome = (struct outcome){.why = "the connection was closed"};
+	sighandler_t before = signal(SIGINT, SIG_IGN);
+	if (before != SIG_IGN)
+		(void)signal(SIGINT, on_interrupt);
 	if (locker_ask_async(c, &order.words, on_answer, &outcome) == LOCKER_OK)
 		await_answer(c, &outcome, watch, &p, o->timeout_ms);
+	(void)signal(SIGINT, before);
 	status = report_outcome(o, node, &outcome, watch, &p);
+	if (outcome.reply_bytes > 0 && change_look(c, &after))
+		change_warn_of_lease(&after, max_lease_ms);
 	if (status == STATUS_UNSURE)
 		fprintf(stderr, "locker: %s\n", resume_hint);
 	(void)locker_client_free(watch);
@@ -520,6 +561,17 @@ bool change_look(struct locker_client *c, struct cluster_view *ret)
 	bool has_told = r.value && cluster_view_take(ret, r.value);
 	reply_free(&r);
 	return has_told;
+}
+
+void change_warn_of_lease(const struct cluster_view *now, int64_t expected_ms)
+{
+	if (now->max_lease_ms <= expected_ms)
+		return;
+	fprintf(stderr,
+		"locker: warning: max-lease is %" PRId64 "ms now, not %" PRId64
+		"ms: any change may finish a step that had failed halfway. Write the greater value "
+		"into the options of all nodes\n",
+		now->max_lease_ms, expected_ms);
 }
 
 /* SETNODES names the goal, not the steps. From other members it would take other steps. */
@@ -584,7 +636,7 @@ enum status change_run(const struct options *o, int n, char **words)
 	if (ask_nodes(c, &r, &view)) {
 		status = preview(o, &w, c, &view, talk);
 		if (status == STATUS_DONE)
-			status = carry_out(o, &w, c, r.answer->node, talk);
+			status = carry_out(o, &w, c, r.answer->node, view.max_lease_ms, talk);
 	} else if (r.answer->outcome == LOCKER_CONNECT || r.answer->outcome == LOCKER_PROTOCOL) {
 		status = reply_report(o, &r);
 	} else {

@@ -54,28 +54,30 @@ static int take_words(
 	return 0;
 }
 
-/* @before: NULL if the node did not tell. */
-static void warn_of_other_members(struct locker_client *c, const struct cluster_view *before)
+/* NULL: the node did not tell. */
+static void warn_of_more(
+	const struct cluster_view *before, const struct cluster_view *now, int64_t asked_ms)
 {
-	static struct cluster_view now;
-
-	if (!before || !change_look(c, &now)) {
-		(void)fputs("locker: warning: cannot tell whether the members have changed, too: "
-			    "see locker nodes\n",
+	if (!before || !now) {
+		(void)fputs(
+			"locker: warning: cannot tell whether the members have changed, too, or "
+			"the limit is higher: see locker --json nodes\n",
 			stderr);
 		return;
 	}
-	if (cluster_view_same_members(before, &now))
+	change_warn_of_lease(
+		now, asked_ms > before->max_lease_ms ? asked_ms : before->max_lease_ms);
+	if (cluster_view_same_members(before, now))
 		return;
 	(void)fputs("locker: warning: the members have changed, too: any change may finish a step "
 		    "that had failed halfway. Check them before you restart a node:\n",
 		stderr);
-	cluster_view_print(stderr, &now);
+	cluster_view_print(stderr, now);
 }
 
 enum status max_lease_run(const struct options *o, int n, char **words)
 {
-	static struct cluster_view before;
+	static struct cluster_view before, now;
 	FILE *talk = o->json ? stderr : stdout; /* stdout is for the one line */
 	struct reply r = {0};
 	char why[256], number[24];
@@ -112,6 +114,7 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 		reply_free(&r);
 		ask(c, &order, &r);
 	}
+	bool knows_result = knows_members && change_look(c, &now);
 	if (reply_failed(&r)) {
 		status = reply_report(o, &r);
 	} else if (o->json) {
@@ -119,10 +122,11 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 		json_value(stdout, r.value);
 		puts("}");
 	} else {
-		puts("done: write it into the options of all nodes, too");
+		printf("done: write max-lease %" PRId64 "ms into the options of all nodes, too\n",
+			knows_result && now.max_lease_ms > ms ? now.max_lease_ms : ms);
 	}
 	if (knows_members || status == STATUS_DONE)
-		warn_of_other_members(c, knows_members ? &before : NULL);
+		warn_of_more(knows_members ? &before : NULL, knows_result ? &now : NULL, ms);
 	reply_free(&r);
 	(void)locker_client_free(c);
 	return status;

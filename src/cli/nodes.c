@@ -56,6 +56,8 @@ bool cluster_view_take(struct cluster_view *ret, const struct resp_value *reply)
 	ret->quorum = field_int(reply, "quorum", 0);
 	ret->n_masters = ids(reply, "masters", ret->masters, MASTERS_MAX);
 	ret->n_replicas = ids(reply, "replicas", ret->replicas, REPLICAS_MAX);
+	ret->max_lease_ms = field_int(reply, "max-lease-ms", 0);
+	field_text(reply, "begun", ret->begun, sizeof ret->begun);
 	if (change) {
 		ret->step = field_int(change, "step", 0);
 		ret->steps = field_int(change, "steps", 0);
@@ -144,6 +146,18 @@ static void print_table(FILE *f, const struct cluster_view *c)
 	table_close(&t);
 }
 
+bool cluster_view_warn_begun(FILE *f, const struct cluster_view *c)
+{
+	if (*c->begun == '\0' || c->steps > 0)
+		return false;
+	fprintf(f,
+		"warning: a change to %s is begun and not decided. If its command has failed, it "
+		"may still take effect, also when a node comes back: finish it by "
+		"repeating that command\n",
+		c->begun);
+	return true;
+}
+
 void cluster_view_print(FILE *f, const struct cluster_view *c)
 {
 	fprintf(f, "epoch %" PRId64 ", quorum %" PRId64 " of %u master%s, %" PRId64 " slots\n\n",
@@ -165,4 +179,7 @@ void cluster_view_print(FILE *f, const struct cluster_view *c)
 	if (c->steps > 0)
 		fprintf(f, "\nchange: step %" PRId64 " of %" PRId64 ", %s\n", c->step, c->steps,
 			c->text);
+	else if (*c->begun)
+		fputc('\n', f);
+	(void)cluster_view_warn_begun(f, c);
 }

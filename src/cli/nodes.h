@@ -30,6 +30,8 @@ struct cluster_view {
 	uint8_t masters[MASTERS_MAX], replicas[REPLICAS_MAX];
 	int64_t step, steps; /* of the change that runs; steps 0: none does */
 	char text[NODES_TEXT_MAX_BYTES + 1];
+	char begun[NODES_TEXT_MAX_BYTES + 16]; /* "", or a step that is accepted and not decided */
+	int64_t max_lease_ms;                  /* 0: not told */
 	uint8_t n_nodes;
 	struct node_view nodes[NODE_ID_MAX];
 };
@@ -40,6 +42,8 @@ bool cluster_view_take(struct cluster_view *ret, const struct resp_value *reply)
 /* A line about the cluster, a table of its nodes, and lines about the change that runs, about
  * how long a start takes yet, and about late nodes. */
 void cluster_view_print(FILE *f, const struct cluster_view *c);
+/* Warn of a step that is begun. False: there is none. */
+bool cluster_view_warn_begun(FILE *f, const struct cluster_view *c);
 bool cluster_view_same_members(const struct cluster_view *a, const struct cluster_view *b);
 /* NULL: nothing is known of @id. */
 const struct node_view *cluster_view_find(const struct cluster_view *c, uint8_t id);

@@ -109,6 +109,16 @@ static const char *evidence(const struct check *c)
 	return "none reports missing locks; each lock that a majority listed has a copy to spare";
 }
 
+/* No obstacle: such a step may wait for ever, and must not keep masters from being restarted. */
+static void warn_of_begun(struct watched *all)
+{
+	watch_lock(all);
+	for (unsigned i = 0; i < all->n; i++)
+		if (all->v[i].ok && cluster_view_warn_begun(stderr, &all->v[i].told.view))
+			break;
+	watch_unlock(all);
+}
+
 static bool parse_words(struct check *c, int n, char **words)
 {
 	for (int i = 0; i < n; i++) {
@@ -143,6 +153,7 @@ int nodes_check_program(const struct options *o, int n, char **words)
 		(void)poll(NULL, 0, PAUSE_MS);
 	}
 	census_end(&c.census);
+	warn_of_begun(&c.nodes);
 	if (status == STATUS_DONE)
 		(void)snprintf(c.found.text, sizeof c.found.text,
 			"one master may stop: all %u vote and hear each other, and %s",

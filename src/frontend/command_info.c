@@ -535,7 +535,7 @@ void nodes_reply(const struct shard *s, const struct tally *t, bool resp3, struc
 	const struct membership *m = &s->cfg.members;
 	uint8_t nodes[VIEWS_MAX];
 	unsigned n = list_nodes(s, t, nodes);
-	resp_map(b, resp3, 8);
+	resp_map(b, resp3, 10);
 	field_int(b, "epoch", (int64_t)m->epoch);
 	field_int(b, "slots", s->cfg.engine.slots);
 	field_int(b, "quorum", m->n_masters / 2 + 1);
@@ -549,6 +549,8 @@ void nodes_reply(const struct shard *s, const struct tally *t, bool resp3, struc
 		add_node(b, resp3, &v);
 	}
 	field_str(b, "open", exposed_text(s));
+	field_int(b, "max-lease-ms", m->max_lease_ms);
+	field_str(b, "begun", s->change.begun);
 }
 
 /* ---- STATS ---- */

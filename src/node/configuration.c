@@ -404,12 +404,29 @@ static void end_change(struct node *n)
 	answer(n, n->change_of.shard, n->change_of.tag, error);
 }
 
+/* The node that proposed it may have decided it and died, and tells that when it is back. */
+static void describe_begun(const struct members_register *reg, char *ret, size_t bytes)
+{
+	const struct membership *next = &reg->accepted;
+	char masters[IDS_TEXT_BYTES];
+	char replicas[IDS_TEXT_BYTES];
+	if (next->epoch == 0 || membership_same(next, &reg->committed))
+		return;
+	list_members(next->masters, next->n_masters, masters);
+	list_members(next->replicas, next->n_replicas, replicas);
+	if (next->max_lease_ms != reg->committed.max_lease_ms)
+		(void)snprintf(ret, bytes, "max-lease %ums", next->max_lease_ms);
+	else
+		(void)snprintf(ret, bytes, "masters %s, replicas %s", masters, replicas);
+}
+
 static void tell_change(struct node *n)
 {
 	struct mail_change m;
 	memset(&m, 0, sizeof m);
 	if (!members_change(n->members, &m.step, &m.steps, m.text))
 		memset(&m, 0, sizeof m);
+	describe_begun(&n->state.reg, m.begun, sizeof m.begun);
 	if (memcmp(&m, &n->change_told, sizeof m) == 0)
 		return;
 	if (m.step != n->change_told.step && m.steps != 0)

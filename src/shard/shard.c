@@ -163,6 +163,7 @@ static bool control_told_members(struct shard *s, uint16_t type, const void *bod
 		CHECK(bytes == sizeof s->change);
 		memcpy(&s->change, body, sizeof s->change);
 		s->change.text[sizeof s->change.text - 1] = '\0';
+		s->change.begun[sizeof s->change.begun - 1] = '\0';
 		return true;
 	case MAIL_CONFIG_OUT:
 		peers_config_out(s, body, bytes);

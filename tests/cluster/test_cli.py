@@ -171,6 +171,7 @@ class Impostor:
         self.silent = silent  # from SETNODES on
         self.plans, self.wishes = [], []
         self.change = None
+        self.later_lease_ms = 60000  # from SETNODES on
         self.shown = threading.Event()
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
@@ -205,7 +206,7 @@ class Impostor:
                     sock.sendall(self.encode(self.plan))
                 elif words[0] == b"SETNODES":
                     self.wishes.append(words)
-                    for step in (1, 2, 3):
+                    for step in () if words[1] == b"MAXLEASE" else (1, 2, 3):
                         self.change = {"step": step, "steps": 3, "text": "a \x1b[2J of step"}
                         self.shown.clear()
                         self.shown.wait(0.3 if self.silent else 30)
@@ -230,6 +231,7 @@ class Impostor:
                     "address": f"10.0.0.{number}:7501",
                     "remaining-ms": remaining, "links": 1, "heard-ms": 3, "since-ms": 93784000}
         return {"epoch": 7, "slots": 64, "quorum": 2, "masters": [1, 2, 3], "replicas": [4],
+                "max-lease-ms": self.later_lease_ms if self.wishes else 60000,
                 "change": self.change, "nodes": [
                     node(1, "master", "active"), node(2, "master", "resync", -1, 42000),
                     node(3, "master", "down"), node(4, "replica", "act\x1bive", 5),
@@ -335,6 +337,33 @@ class Nodes(TestCase):
                                         nodes=server.address)
                 self.assertEqual(status, wanted)
                 self.assertEqual(json.loads(out)["error"], text)
+
+    def test_a_longer_lease_than_was_asked_for(self) -> None:
+        """Danger: the lesser value goes into the options, and a node that has lost its file waits too short a time."""
+        for words in (("--max-lease", "20m"), ("--masters", "1,2,3")):
+            with Impostor() as server:
+                server.later_lease_ms = 3600000
+                status, out, err = self.set(server, *words, "--yes")
+            self.assertEqual(status, DONE)
+            self.assertIn(b"max-lease is 3600000ms now", err)
+            self.assertNotIn(b"1200000", out)
+
+    def test_a_master_that_runs_leaves_beside_one_that_is_down(self) -> None:
+        with Impostor() as server:
+            self.assertIn(b"master 2 runs, and leaves without a wait for master 3",
+                          self.set(server, "--masters", "1,3,4")[1])
+            self.assertNotIn(b"without a wait", self.set(server, "--masters", "1,4")[1])
+
+    def test_ctrl_c_does_not_stop_the_change(self) -> None:
+        """Danger: the operator believes that the masters stay."""
+        with Impostor(silent=True) as server:
+            words = (LOCKER_CLI, "--node", server.address, "nodes", "set", "--masters", "1,2", "--yes")
+            with subprocess.Popen(("env", "--default-signal=INT", *words), stdout=subprocess.DEVNULL,
+                                  stderr=subprocess.PIPE) as process:
+                eventually(lambda: server.wishes, "SETNODES")
+                process.send_signal(signal.SIGINT)
+                self.assertIn(b"the node goes on with the change", process.communicate(timeout=60)[1])
+        self.assertEqual(process.returncode, -signal.SIGINT)
 
     def test_a_node_that_falls_silent(self):
         with Impostor(silent=True) as server:

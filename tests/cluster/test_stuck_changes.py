@@ -3,8 +3,13 @@
 import shutil
 import subprocess
 
-from harness import LOCKER_CLI, Cluster, TestCase, eventually, main, node_states
+from harness import LOCKER_CLI, Cluster, Node, TestCase, eventually, main, node_states
 from load import OPTIONS, Keeper, agreed
+
+
+def locker(nodes: list[Node], *words: str) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run([LOCKER_CLI, "--node", ",".join(node.address for node in nodes), *words],
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120, check=False)
 
 
 class WaysOut(TestCase):
@@ -48,6 +53,20 @@ class WaysOut(TestCase):
             cluster[2].resume()
             self.assertIn("the members have changed, too", raise_to("30m"))
             agreed(cluster.nodes[:2], (1, 2))
+
+    def test_a_half_made_removal_is_shown(self) -> None:
+        """Danger: the check lets a master stop, the removal takes effect, and the majority is gone."""
+        with Cluster(3, **OPTIONS) as cluster:
+            cluster[2].pause()
+            self.assertWord(cluster.set_nodes((1, 2)), "NOQUORUM")
+            cluster[2].kill()  # with what it has not read
+            cluster[2].start()
+            warning = "a change to masters 1,2, replicas none is begun"
+            self.assertIn(warning, locker(cluster.nodes[:1], "nodes").stdout)
+            check = locker(cluster.nodes, "nodes", "check", "--wait", "60s")
+            self.assertEqual((check.returncode, check.stderr.count(warning)), (0, 1), check.stderr)
+            self.assertEqual(cluster.set_nodes_at_last((1, 2)), b"OK")
+            self.assertNotIn("begun", locker(cluster.nodes[:1], "nodes").stdout)
 
     def test_one_of_the_masters_that_leave_never_gets_in_sync(self) -> None:
         """Danger: a master without room for the locks keeps the cluster from shrinking."""

@@ -75,7 +75,7 @@ static void test_client_nodes_shape(void **state)
 	pass_ms(11);
 	ask_nodes(x);
 	expect_has(x,
-		"*16\r\n$5\r\nepoch\r\n:5\r\n$5\r\nslots\r\n:64\r\n$6\r\nquorum\r\n:2\r\n$7\r\n"
+		"*20\r\n$5\r\nepoch\r\n:5\r\n$5\r\nslots\r\n:64\r\n$6\r\nquorum\r\n:2\r\n$7\r\n"
 		"masters\r\n*3\r\n:1\r\n:2\r\n:3\r\n$8\r\nreplicas\r\n*1\r\n:4\r\n$6\r\nchange\r\n"
 		"$-1\r\n$5\r\nnodes\r\n*4\r\n");
 	expect_has(x, shown((struct shown){1, "master", "active", 5, 64, 62, -1, "127.0.0.1:7501",
@@ -89,7 +89,7 @@ static void test_client_nodes_shape(void **state)
 	forget(x);
 	say(x, "HELLO 3");
 	ask_nodes(x);
-	expect_start(x, "%8\r\n$5\r\nepoch\r\n:5\r\n");
+	expect_start(x, "%10\r\n$5\r\nepoch\r\n:5\r\n");
 }
 
 static void test_client_nodes_tells_of_a_change(void **state)

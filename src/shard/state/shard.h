@@ -153,6 +153,7 @@ struct mail_peer_epoch {
 struct mail_change {
 	uint16_t step, steps; /* step counts from 1 */
 	char text[160];       /* "add master 4: in sync 37 of 64 slots" */
+	char begun[176];      /* "", or the undecided step that this node has accepted */
 };
 
 /* Followed by bytes of an encoded struct config_msg. */
