@@ -29,10 +29,23 @@ bool screen_possible(void)
 	return isatty(STDOUT_FILENO) && term && *term && strcmp(term, "dumb") != 0;
 }
 
+/* In the background tcdrain() stops the program, as each change of the terminal would. There is
+ * nothing to give back yet, so a signal may end it meanwhile. */
+static void await_foreground(void)
+{
+	sigset_t none, before;
+
+	sigemptyset(&none);
+	(void)pthread_sigmask(SIG_SETMASK, &none, &before);
+	(void)tcdrain(STDIN_FILENO);
+	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
 static void enter(struct screen *s)
 {
 	struct termios raw;
 
+	await_foreground();
 	s->keys = tcgetattr(STDIN_FILENO, &s->before) == 0;
 	if (s->keys) {
 		raw = s->before;
@@ -78,6 +91,15 @@ unsigned screen_rows(void)
 
 	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0 ? size.ws_row
 									       : ROWS_DEFAULT;
+}
+
+/* CLEAR_LINE behind a full line takes its last character. */
+unsigned screen_room(void)
+{
+	struct winsize size;
+
+	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col - 1U
+									       : 0;
 }
 
 bool screen_draw(const char *text, size_t bytes)

@@ -23,6 +23,8 @@ bool screen_possible(void);
 int screen_open(struct screen *s);
 void screen_close(struct screen *s);
 unsigned screen_rows(void);
+/* How many characters of a line screen_draw() surely shows; 0: not known. */
+unsigned screen_room(void);
 /* False: it is gone. */
 bool screen_draw(const char *text, size_t bytes);
 /* Wait for a key or a signal, for @other_fd to be readable, or for @at_most_ms. Signals that ask

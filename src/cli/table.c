@@ -16,12 +16,28 @@ static int columns_of(const char *text)
 	return n;
 }
 
+/* A number that is cut would be another number. The first column is always shown. */
+static unsigned count_shown(const struct table *t)
+{
+	unsigned n = 1;
+
+	for (int end = t->width[0]; n < t->n; n++) {
+		end += 2 + t->width[n];
+		if (t->room > 0 && end > t->room)
+			break;
+	}
+	return n;
+}
+
 static void print_cell(const struct table *t, FILE *f, unsigned column, const char *text)
 {
+	unsigned shown = count_shown(t);
 	int pad = t->width[column] - columns_of(text);
 
+	if (column >= shown)
+		return;
 	fprintf(f, "%*s%s", t->columns[column].right ? pad : 0, "", text);
-	if (column + 1 < t->n)
+	if (column + 1 < shown)
 		fprintf(f, "%*s", (t->columns[column].right ? 0 : pad) + 2, "");
 	else
 		fputc('\n', f);

@@ -17,8 +17,9 @@ struct table {
 	const struct column *columns;
 	unsigned n;
 	int width[TABLE_COLUMNS_MAX]; /* of all that was printed: what follows stands below it */
-	bool begun;                   /* its head is printed */
-	FILE *cells;                  /* NULL: out of memory */
+	int room;    /* columns that would end beyond it are left out; 0: no bound */
+	bool begun;  /* its head is printed */
+	FILE *cells; /* NULL: out of memory */
 	struct buf text;
 };
 

@@ -72,7 +72,8 @@ static bool show(struct top *t)
 	if (t->o->json)
 		top_json(f, t->nodes);
 	else
-		top_text(f, t->nodes, t->on_screen ? screen_rows() : 0);
+		top_text(f, t->nodes, t->on_screen ? screen_rows() : 0,
+			t->on_screen ? screen_room() : 0);
 	t->nobody = !top_anybody(t->nodes);
 	watch_unlock(t->nodes);
 	if (!memory_text_close(f))

@@ -201,15 +201,16 @@ static void cell_gauge(struct table *t, int64_t v)
 		table_cell(t, "%" PRId64, v);
 }
 
-static void print_nodes(FILE *f, const struct row *rows, unsigned n)
+static void print_nodes(FILE *f, const struct row *rows, unsigned n, unsigned room)
 {
-	/* A narrow terminal cuts off what comes last. */
+	/* A narrow terminal leaves out what comes last. */
 	static const struct column columns[] = {{"id", true}, {"address", false}, {"role", false},
 		{"state", false}, {"ops/s", true}, {"cpu", true}, {"grants/s", true},
 		{"refused/s", true}, {"leases", true}, {"waiters", true}, {"clients", true}};
 	struct table t;
 
 	table_open(&t, columns, sizeof columns / sizeof *columns);
+	t.room = (int)room;
 	for (unsigned i = 0; i < n; i++) {
 		const struct told *told = rows[i].told;
 		struct rates r = rates_of(told);
@@ -315,7 +316,7 @@ static void print_hottest(FILE *f, const struct watched *all, bool lines, unsign
 	table_close(&t);
 }
 
-void top_text(FILE *f, const struct watched *all, unsigned rows)
+void top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
 {
 	static struct row nodes[NODE_ID_MAX];
 	const struct told *best = best_informed(all);
@@ -328,7 +329,7 @@ void top_text(FILE *f, const struct watched *all, unsigned rows)
 			best->view.n_masters == 1 ? "" : "s");
 	fputs(best ? "\n\n" : "  no node answers\n\n", f);
 	if (n > 0)
-		print_nodes(f, nodes, n);
+		print_nodes(f, nodes, n, room);
 	/* Two heads, and a blank before each. */
 	unsigned used = 2 + 1 + n + print_silent(f, all) + 4;
 	used += print_warnings(f, nodes, n, rows > 0);

@@ -36,7 +36,7 @@ def default_signals():
 class Terminal:
     """The program on a terminal of its own."""
 
-    def __init__(self, case, rows, *words):
+    def __init__(self, case: TestCase, rows: int, *words: str, by: tuple[str, ...] = ()) -> None:
         self.ours, theirs = pty.openpty()
         self.resize(rows)
         self.before = termios.tcgetattr(theirs)
@@ -46,7 +46,7 @@ class Terminal:
             default_signals()
             os.close(os.open(os.ttyname(0), os.O_RDWR))  # becomes the controlling one
         self.process = subprocess.Popen(
-            [LOCKER_CLI, *words], stdin=theirs, stdout=theirs, stderr=theirs,
+            [*by, LOCKER_CLI, *words], stdin=theirs, stdout=theirs, stderr=theirs,
             start_new_session=True, preexec_fn=prepare, env={**os.environ, "TERM": "xterm"})
         self.screen = b""
         case.addCleanup(self.clear)
@@ -58,8 +58,8 @@ class Terminal:
         os.close(self.ours)
         os.close(self.theirs)
 
-    def resize(self, rows):
-        fcntl.ioctl(self.ours, termios.TIOCSWINSZ, struct.pack("HHHH", rows, 100, 0, 0))
+    def resize(self, rows: int, columns: int = 100) -> None:
+        fcntl.ioctl(self.ours, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     def read(self):
         while select.select([self.ours], [], [], 0)[0]:
@@ -179,6 +179,25 @@ class Top(ClusterCase):
         eventually(lambda: terminal.pictures()[-1].count(b"\n") == 4, "it fits")
         terminal.resize(30)
         eventually(lambda: terminal.pictures()[-1].count(b"\n") > 4, "it fits")
+
+    def test_a_narrow_terminal_cuts_no_number(self) -> None:
+        """Danger: 1234 leases are shown as 123."""
+        terminal = Terminal(self, 40, "--node", self.cluster.addresses(), "top", "--interval", "100ms")
+        terminal.sees(rb"waiters +clients")
+        terminal.resize(40, 64)
+
+        def widest() -> int:
+            lines = re.split(rb"\x1b\[K\r+\n", terminal.pictures()[-1])
+            return max(map(len, lines[2:6]))
+        eventually(lambda: widest() < 64, "the table fits")
+        terminal.sees(rb"state +ops/s")
+
+    def test_it_can_be_ended_in_the_background(self) -> None:
+        """There `timeout` runs it. Danger: each SIGCONT only leads to the next stop."""
+        script = 'timeout -k 20 1 "$@"; exit $?'
+        terminal = Terminal(self, 40, "--node", self.cluster.addresses(), "top", by=("sh", "-c", script, "sh"))
+        self.assertEqual(terminal.process.wait(60), 124)
+        self.assertEqual(terminal.settings(), terminal.before)
 
     def test_stopped_and_continued(self):
         terminal = Terminal(self, 40, "--node", self.cluster.addresses(), "top")
