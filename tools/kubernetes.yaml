@@ -138,4 +138,4 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 16Mi}
+          requests: {storage: 1Gi} # a node that is stopped saves its locks here
