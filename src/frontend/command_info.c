@@ -254,7 +254,7 @@ struct gauge {
 	int64_t value;
 };
 
-enum { GAUGES_MAX = 80, TLS_GAUGES_MAX = 8 };
+enum { GAUGES_MAX = 81, TLS_GAUGES_MAX = 9 };
 
 static struct gauge certificate_gauge(
 	const struct shard *s, const char *name, const _Atomic int64_t *until)
@@ -281,6 +281,8 @@ static unsigned tls_gauges(const struct shard *s, struct gauge *ret)
 	int64_t reload_errors =
 		(int64_t)(atomic_load_explicit(&c->reload_errors, memory_order_relaxed) +
 			  atomic_load_explicit(&c->peer_reload_errors, memory_order_relaxed));
+	bool is_refused = atomic_load_explicit(&c->refused, memory_order_relaxed) ||
+			  atomic_load_explicit(&c->peer_refused, memory_order_relaxed);
 	const struct gauge all[] = {
 		certificate_gauge(s, "tls_server_cert_expires_in_seconds", &c->cert_until),
 		certificate_gauge(s, "tls_ca_cert_expires_in_seconds", &c->ca_until),
@@ -290,6 +292,7 @@ static unsigned tls_gauges(const struct shard *s, struct gauge *ret)
 		counter_gauge("tls_handshakes_failed", &c->failed),
 		counter_gauge("tls_handshakes_dropped", &c->dropped),
 		{"tls_reload_errors", reload_errors},
+		{"tls_files_refused", is_refused},
 	};
 	_Static_assert(sizeof all / sizeof all[0] <= TLS_GAUGES_MAX, "the caller's array");
 	unsigned n = 0;

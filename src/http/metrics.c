@@ -139,6 +139,9 @@ static const struct row stats_rows[] = {
 	{"tls_reload_errors", "locker_tls_reload_errors_total", "",
 		"Files of certificates or secrets that could not be used: the old ones stayed in "
 		"force."},
+	{"tls_files_refused", "locker_tls_files_refused", "",
+		"1 while a file of certificates or secrets cannot be used: the next start may "
+		"fail."},
 	{"cpu_ms", NULL, "", NULL},            /* locker_shard_cpu_seconds_total */
 	{"uptime_in_seconds", NULL, "", NULL}, /* process_start_time_seconds */
 	{"node", NULL, "", NULL},              /* locker_node_info */

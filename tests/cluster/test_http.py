@@ -415,6 +415,12 @@ class Monitoring(TestCase):
         for where, text in texts:
             self.assertEqual(set(re.findall(r"\blocker_[a-z_]+", text)) - known, set(), where)
 
+    def test_the_figures_of_now_are_not_the_last_ones_seen(self) -> None:
+        """Danger: all nodes are dead, and the dashboard says for an hour that three are ready."""
+        with open(os.path.join(MONITORING, "dashboard.json"), encoding="utf-8") as file:
+            figures = [panel for panel in json.load(file)["panels"] if panel["type"] == "stat"]
+        self.assertEqual({target.get("instant") for panel in figures for target in panel["targets"]}, {True})
+
     def test_every_alert_has_its_remedy(self):
         with open(os.path.join(MONITORING, "README.md"), encoding="utf-8") as file:
             manual = file.read()

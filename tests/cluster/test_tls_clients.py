@@ -660,6 +660,7 @@ class Changes(TlsCase):
             eventually(lambda n=n: node.info("tls_reload_errors") == n + 1, f"{name} is refused")
             self.assertIn(why, node.log())
             self.assertEqual(self.serial(node), first)
+        eventually(lambda: node.info("tls_files_refused") == 1, "the gauge says so")
         cluster.close()
 
 

@@ -313,6 +313,10 @@ class UnderLoad(Secured):
         self.assert_said(cluster[3], "secret3:1: this secret has 4 characters", "stays in force")
         with cluster[3].client() as client:
             eventually(lambda: b"tls_reload_errors:1\r\n" in client.cmd("INFO", "locker"), "it counts")
+            eventually(lambda: b"tls_files_refused:1" in client.cmd("INFO", "locker"), "it lasts")
+            self.write("secret3", new)
+            cluster[3].send_signal(signal.SIGHUP)
+            eventually(lambda: b"tls_files_refused:0" in client.cmd("INFO", "locker"), "it is mended")
         cluster[1].kill()
         cluster[1].start()
         cluster.wait_active()

@@ -68,10 +68,11 @@ groups:
           summary: "more than 1 % of the commands at {{ $labels.instance }} end without a majority"
           description: "Masters are unreachable or too slow to answer in time."
 
+      # Just above the end of a bucket. Inside one, Prometheus guesses.
       - alert: LockerGrantsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le) (rate(locker_lock_grant_seconds_bucket[5m])))
-          > 0.25
+          > 0.27
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -102,7 +103,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the locks of the others do not fit into {{ $labels.instance }}"
-          description: "It cannot take part again before it has a greater --max-leases or --max-memory."
+          description: "Give it a greater --max-leases or --max-memory. After --max-lease it votes without these locks."
+
+      - alert: LockerLacksLocks
+        expr: locker_lacking_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} may lack locks that the others hold"
+          description: "It has no room for them, or has lost its state file. Restart no other master meanwhile."
 
       - alert: LockerStateFileUnwritable
         expr: increase(locker_state_file_errors_total[2m]) > 0
@@ -124,14 +133,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}: {{ $labels.certificate }}"
-          description: "Put a new one in its place: it is in force within 10 s. After its end clients do not connect."
+          description: "Put a new one in its place: it is in force within 10 s. After its end clients (server, ca) or other nodes (peer, peer_ca) do not connect."
 
       - alert: LockerCertificateRefused
-        expr: increase(locker_tls_reload_errors_total[1h]) > 0
+        expr: locker_tls_files_refused == 1
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not take over a new certificate"
-          description: "The old one stays in force. The log says which file is wrong."
+          summary: "{{ $labels.instance }} does not take over a new certificate or secret"
+          description: "The old one stays in force, but the next start may fail. The log says which file is wrong."
 
       - alert: LockerReloadHangs
         expr: locker_reload_hung_seconds > 60

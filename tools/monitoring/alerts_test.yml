@@ -23,7 +23,8 @@ tests:
       - {series: 'locker_state_file_errors_total{job="locker", instance="a"}', values: '0+15x80'}
       - {series: 'locker_access_denied_total{job="locker", instance="a", reason="auth"}', values: '0+1x80'}
       - {series: 'locker_tls_certificate_expires_seconds{job="locker", instance="a", certificate="server"}', values: '86400x80'}
-      - {series: 'locker_tls_reload_errors_total{job="locker", instance="a"}', values: '0+1x80'}
+      - {series: 'locker_tls_files_refused{job="locker", instance="a"}', values: '1x80'}
+      - {series: 'locker_lacking_seconds{job="locker", instance="a"}', values: '55x80'}
       - {series: 'locker_reload_hung_seconds{job="locker", instance="a"}', values: '0+15x80'}
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing"}) by (alertname)
@@ -40,6 +41,7 @@ tests:
           - {labels: '{alertname="LockerNearLimit"}', value: 1}
           - {labels: '{alertname="LockerLimitReached"}', value: 1}
           - {labels: '{alertname="LockerRecoveryNoRoom"}', value: 1}
+          - {labels: '{alertname="LockerLacksLocks"}', value: 1}
           - {labels: '{alertname="LockerStateFileUnwritable"}', value: 1}
           - {labels: '{alertname="LockerAccessDenied"}', value: 1}
           - {labels: '{alertname="LockerCertificateEnds"}', value: 1}
@@ -53,6 +55,15 @@ tests:
       - {series: 'locker_commands_total{job="locker", instance="a"}', values: '0x80'}
     alert_rule_test:
       - {alertname: LockerOperationsFail, eval_time: 19m, exp_alerts: []}
+
+  - name: masters that are 140 ms apart
+    interval: 15s
+    input_series:
+      - {series: 'locker_lock_grant_seconds_bucket{job="locker", instance="a", le="0.134217728"}', values: '0x80'}
+      - {series: 'locker_lock_grant_seconds_bucket{job="locker", instance="a", le="0.268435456"}', values: '0+10x80'}
+      - {series: 'locker_lock_grant_seconds_bucket{job="locker", instance="a", le="+Inf"}', values: '0+10x80'}
+    alert_rule_test:
+      - {alertname: LockerGrantsSlow, eval_time: 19m, exp_alerts: []}
 
   - name: a healthy node that is restarted once
     interval: 15s
@@ -68,7 +79,8 @@ tests:
       - {series: 'locker_state_file_errors_total{job="locker", instance="a"}', values: '0x80'}
       - {series: 'locker_access_denied_total{job="locker", instance="a", reason="auth"}', values: '0x10 1x70'}
       - {series: 'locker_tls_certificate_expires_seconds{job="locker", instance="a", certificate="server"}', values: '7776000x80'}
-      - {series: 'locker_tls_reload_errors_total{job="locker", instance="a"}', values: '0x80'}
+      - {series: 'locker_tls_files_refused{job="locker", instance="a"}', values: '0x80'}
+      - {series: 'locker_lacking_seconds{job="locker", instance="a"}', values: '0x12 60-15x4 0x65'}
       - {series: 'locker_reload_hung_seconds{job="locker", instance="a"}', values: '0x11 8 0x70'}
       - {series: 'locker_leases{job="locker", instance="a"}', values: '10x80'}
       - {series: 'locker_leases_limit{job="locker", instance="a"}', values: '4000000x80'}
