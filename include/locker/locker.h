@@ -145,8 +145,9 @@ LOCKER_API const char *locker_outcome_sentence(enum locker_outcome outcome);
  * threads (--shard-ports), the first and the last of these connections get others beside them, one
  * for each thread, so that commands reach the thread that serves their key; where such a port
  * cannot be reached, or stops answering, they go the ordinary way. All of them count towards the
- * node's --max-clients. A client with a password and without TLS dials none behind a forwarded
- * port.
+ * node's --max-clients. A client with a password and without TLS dials none if its node names
+ * another port than was dialled. Behind a forward that keeps the number, its password goes to
+ * whatever listens at the ports of the threads.
  *
  * A name with several addresses of one family stands for as many nodes: commands go on at the next
  * address as they do at the next node. A list is still better. With one name, waiters stay at a

@@ -361,6 +361,7 @@ static void note_failure(struct conn *conn, enum locker_outcome failure, const c
 		conn->failure == LOCKER_REFUSED)
 		conn->failure = failure;
 	conn->failures++;
+	conn->mistrusted |= failure == LOCKER_PROTOCOL;
 	node_look_up_again(conn->client, &conn->client->nodes[conn->node]);
 	conn->next = NULL;
 	if (conn->lane != LANE_PULSE)
@@ -436,7 +437,7 @@ static void give_up(struct conn *conn)
 	take_requests(conn, &requests);
 	if (conn->lane != LANE_PULSE)
 		c->preferred = conn->node;
-	if (c->encryption && conn->failure == LOCKER_PROTOCOL)
+	if (c->encryption && conn->mistrusted)
 		encryption_doubt(c->encryption, c->now_ns);
 	bury(conn);
 	while (!list_empty(&requests)) {

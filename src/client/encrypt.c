@@ -13,8 +13,8 @@ enum { CACERT, CERT, KEY, FILES };
 enum { DOUBT_EVERY_MS = 5000 }; /* extensions wait while the CAs of a machine are read */
 
 struct encryption {
-	char *paths[FILES];  /* NULL: none */
-	bool is_pipe[FILES]; /* read once: a second open may wait for ever */
+	struct path *paths[FILES]; /* NULL: none */
+	bool is_pipe[FILES];       /* read once: a second open may wait for ever */
 	struct stat seen[FILES];
 	struct stat
 		refused[FILES]; /* were no good. Tried again each second: they may become valid */
@@ -58,9 +58,9 @@ void encryption_free(struct encryption *e)
 }
 
 /* False: out of memory. */
-static bool copy(const char *path, char **ret)
+static bool copy(const char *path, struct path **ret)
 {
-	*ret = path ? path_from_root(path) : NULL;
+	*ret = path ? path_new(path) : NULL;
 	return !path || *ret;
 }
 
@@ -99,6 +99,14 @@ static bool is_good_now(const struct tls_context *context)
 	return d.from <= now_s && now_s < d.until;
 }
 
+/* After a chroot() the CAs of the machine are gone, and OpenSSL takes that for no error. */
+static bool is_worse(const struct tls_context *made, const struct tls_context *old, bool changed)
+{
+	if (!changed && tls_ca_dates(made).until == 0)
+		return true;
+	return is_good_now(old) && !is_good_now(made);
+}
+
 static bool is_refused(const struct encryption *e, const struct stat now[FILES])
 {
 	for (size_t i = 0; i < FILES; i++)
@@ -118,28 +126,28 @@ void encryption_doubt(struct encryption *e, int64_t now_ns)
 const char *encryption_prepare(struct encryption *e)
 {
 	struct stat now[FILES] = {0};
-	bool changed = !e->context || e->is_doubted;
+	bool changed = !e->context, is_doubted = e->is_doubted;
 
 	e->is_doubted = false;
 	if (!e->context && (e->is_pipe[CACERT] || e->is_pipe[CERT] || e->is_pipe[KEY]))
 		return e->why;
 	for (size_t i = 0; i < FILES; i++) {
-		if (e->paths[i] && stat(e->paths[i], &now[i]) < 0)
+		if (e->paths[i] && stat(path_now(e->paths[i]), &now[i]) < 0)
 			now[i] = (struct stat){0};
 		else if (e->paths[i])
 			e->is_pipe[i] = S_ISFIFO(now[i].st_mode) || S_ISCHR(now[i].st_mode);
 		changed |= !e->is_pipe[i] && !is_same(&now[i], &e->seen[i]);
 	}
-	if (!changed || is_refused(e, now))
+	if ((!changed && !is_doubted) || is_refused(e, now))
 		return NULL;
 	if (!e->context && e->is_pipe[KEY] && now[KEY].st_dev == now[CERT].st_dev &&
 		now[KEY].st_ino == now[CERT].st_ino) {
 		(void)snprintf(e->why, sizeof e->why, "certificate and key need a pipe each");
 		return e->why;
 	}
-	const struct tls_client files = {.cacert = e->paths[CACERT],
-		.cert = e->paths[CERT],
-		.key = e->paths[KEY],
+	const struct tls_client files = {.cacert = path_now(e->paths[CACERT]),
+		.cert = path_now(e->paths[CERT]),
+		.key = path_now(e->paths[KEY]),
 		.insecure = e->insecure,
 		.resume = true,
 		.shown = e->is_pipe[CERT] || e->is_pipe[KEY] ? e->context : NULL,
@@ -148,7 +156,7 @@ const char *encryption_prepare(struct encryption *e)
 	/* A certificate and its key come one after the other: what was good goes on until then. */
 	if (!made && !e->context)
 		return e->why;
-	if (!made || (e->context && is_good_now(e->context) && !is_good_now(made))) {
+	if (!made || (e->context && is_worse(made, e->context, changed))) {
 		tls_context_unref(made);
 		memcpy(e->refused, now, sizeof now);
 		e->refused_s = time(NULL);

@@ -70,7 +70,7 @@ bool conn_greeted(struct conn *conn, const struct resp_value *v)
 		c->fastest_dial_ns = c->now_ns - conn->dialled_ns + 1;
 	conn->next = NULL;
 	conn->failures = 0;
-	conn->slow = conn->cut_short = false;
+	conn->slow = conn->cut_short = conn->mistrusted = false;
 	conn->why[0] = '\0';
 	if (conn->lane != LANE_PULSE && !conn->direct)
 		c->preferred = conn->node;

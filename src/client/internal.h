@@ -155,8 +155,10 @@ int thread_start(pthread_t *thread, void *(*run)(void *), void *context);
 /* Moves a new @fd off a closed standard stream. A node would answer what the program prints there,
  * and each request would get the answer of the one before. -1 with errno, also if @fd is. */
 int descriptor_lift(int fd);
-/* A copy of @path that names the same file after a chdir(). NULL: out of memory. */
-char *path_from_root(const char *path);
+/* For free(). NULL: out of memory. */
+struct path *path_new(const char *given);
+/* A name of that file, also after a chdir(). NULL if @p is. */
+const char *path_now(const struct path *p);
 /* As locker_client_new(), with other clocks. */
 enum locker_outcome client_new(const struct locker_client_options *options,
 	struct client_clock clock, struct locker_client **ret);
@@ -381,6 +383,7 @@ struct conn {
 	uint64_t overtaken_before; /* serial of the last OVERTAKE; 0: there was none */
 	struct request *overtaken; /* in sent, before the last one that has overtaken; or NULL */
 	struct timer timer;        /* of the dial; once it is ready, of overtake_watch() */
+	bool mistrusted;           /* a dial has ended with LOCKER_PROTOCOL */
 	char why[256];
 };
 
@@ -498,8 +501,8 @@ enum locker_outcome encryption_new(const struct locker_security *s, struct encry
 void encryption_free(struct encryption *e);
 /* Before connecting: read the files that are new. NULL, or what is wrong with them. */
 const char *encryption_prepare(struct encryption *e);
-/* No node was believed. Read everything anew, now and then: the CAs of the machine may have
- * changed, or OpenSSL has lost one in want of memory. */
+/* No node will do, and one was not believed. Read everything anew, now and then: the CAs of the
+ * machine may have changed, or OpenSSL has lost one in want of memory. */
 void encryption_doubt(struct encryption *e, int64_t now_ns);
 /* On a socket that is connected. False: out of memory. */
 bool encryption_begin(struct conn *conn);

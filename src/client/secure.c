@@ -12,7 +12,7 @@ enum { SECRET_MAX_BYTES = 512 };
 struct credentials {
 	char *user;
 	char *password; /* NULL: read it from the file each time */
-	char *password_file;
+	struct path *password_file;
 	const char *unreadable; /* why a pipe gave no password; it is not opened again */
 };
 
@@ -100,9 +100,9 @@ static bool keep_what_is_no_file(struct credentials *k)
 	char read[SECRET_MAX_BYTES + 1];
 	struct stat st;
 
-	if (!k->password_file || stat(k->password_file, &st) < 0 || S_ISREG(st.st_mode))
+	if (!k->password_file || stat(path_now(k->password_file), &st) < 0 || S_ISREG(st.st_mode))
 		return true;
-	k->unreadable = read_password(k->password_file, read);
+	k->unreadable = read_password(path_now(k->password_file), read);
 	if (k->unreadable)
 		return true;
 	k->password = strdup(read);
@@ -122,7 +122,7 @@ enum locker_outcome credentials_new(const struct locker_security *s, struct cred
 		return LOCKER_MEMORY;
 	k->user = strdup(s->user ? s->user : "default");
 	k->password = s->password ? strdup(s->password) : NULL;
-	k->password_file = s->password_file ? path_from_root(s->password_file) : NULL;
+	k->password_file = s->password_file ? path_new(s->password_file) : NULL;
 	if (!k->user || (!k->password && !k->password_file) || !keep_what_is_no_file(k)) {
 		credentials_free(k);
 		return LOCKER_MEMORY;
@@ -141,7 +141,8 @@ const char *credentials_greet(const struct credentials *k, const char *name, str
 	size_t n = 2;
 
 	if (k && !k->password) {
-		why = k->unreadable ? k->unreadable : read_password(k->password_file, read);
+		why = k->unreadable ? k->unreadable
+				    : read_password(path_now(k->password_file), read);
 		password = read;
 	}
 	if (why)

@@ -112,6 +112,25 @@ static void test_secure_finds_the_file_after_chdir(void **state)
 	assert_int_equal(unlink(path), 0);
 }
 
+/* Danger: a deployment renames the directory of a holder, and it can log in no more. */
+static void test_secure_finds_the_file_in_a_renamed_directory(void **state)
+{
+	char folder[] = "/tmp/locker-secure-XXXXXX", renamed[sizeof folder + 1];
+	const struct locker_security relative = {.user = "kit", .password_file = "password"};
+
+	assert_non_null(mkdtemp(folder));
+	(void)snprintf(renamed, sizeof renamed, "%s~", folder);
+	assert_int_equal(chdir(folder), 0);
+	write_file("password", "geheim");
+	assert_int_equal(locker_client_secure(world.client, &relative), LOCKER_OK);
+	assert_int_equal(rename(folder, renamed), 0);
+	expect_greeting(
+		"*7\r\n$5\r\nHELLO\r\n$1\r\n3\r\n$4\r\nAUTH\r\n$3\r\nkit\r\n$6\r\ngeheim\r\n" NAME);
+	assert_int_equal(unlink("password"), 0);
+	assert_int_equal(chdir("/"), 0);
+	assert_int_equal(rmdir(renamed), 0);
+}
+
 /* `--passfile <(vault ...)`: there is more than one connection, and a pipe is read once. */
 static void test_secure_keeps_what_a_pipe_said(void **state)
 {
@@ -263,6 +282,7 @@ int main(void)
 		TEST(test_secure_reads_a_pipe_without_a_password_once),
 		TEST(test_secure_reads_the_file_each_time),
 		TEST(test_secure_finds_the_file_after_chdir),
+		TEST(test_secure_finds_the_file_in_a_renamed_directory),
 		TEST(test_secure_keeps_what_a_pipe_said),
 		TEST(test_secure_goes_on_where_one_node_refuses),
 		TEST(test_secure_all_refuse),

@@ -517,6 +517,32 @@ static void test_tls_cas_of_the_machine_are_read_anew(void **state)
 	assert_int_equal(unlink(store), 0);
 }
 
+static void test_tls_cas_are_read_anew_beside_a_dead_node(void **state)
+{
+	assert_int_equal(setenv("SSL_CERT_FILE", path("other/ca.crt"), 1), 0);
+	secure((struct locker_security){.tls = true});
+	fake_refuse(&world.nodes[1]);
+	expect_failure(LOCKER_CONNECT, "no CA");
+	assert_int_equal(setenv("SSL_CERT_FILE", path("ca.crt"), 1), 0);
+	expect_service(0);
+	assert_int_equal(unsetenv("SSL_CERT_FILE"), 0);
+}
+
+/* As after chroot(). Danger: one wrong certificate costs the client its CAs for good. */
+static void test_tls_cas_that_are_out_of_reach_are_kept(void **state)
+{
+	assert_int_equal(setenv("SSL_CERT_FILE", path("ca.crt"), 1), 0);
+	secure((struct locker_security){.tls = true});
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		speak_tls(i, "other");
+	expect_failure(LOCKER_PROTOCOL, "no CA");
+	assert_int_equal(setenv("SSL_CERT_FILE", path("none"), 1), 0);
+	for (size_t i = 0; i < WORLD_NODES; i++)
+		speak_tls(i, ".");
+	expect_service(0);
+	assert_int_equal(unsetenv("SSL_CERT_FILE"), 0);
+}
+
 static void test_tls_refuses_what_makes_no_sense(void **state)
 {
 	static const struct locker_security bad[] = {
@@ -585,6 +611,8 @@ int main(void)
 		TEST(test_tls_files_are_found_after_chdir),
 		TEST(test_tls_a_long_path_leaves_room_for_the_cause),
 		TEST(test_tls_cas_of_the_machine_are_read_anew),
+		TEST(test_tls_cas_are_read_anew_beside_a_dead_node),
+		TEST(test_tls_cas_that_are_out_of_reach_are_kept),
 		TEST(test_tls_refuses_what_makes_no_sense),
 		TEST(test_tls_struct_is_as_before),
 	};
