@@ -87,7 +87,7 @@ static bool show(struct top *t)
 }
 
 /* False: it is to end. */
-static bool wait_for_news(struct top *t, int64_t at_most_ms)
+static bool wait_for_news(struct top *t, int64_t at_most_ms, bool is_asking)
 {
 	int ms = (int)(at_most_ms < INTERVAL_MAX_MS ? at_most_ms : INTERVAL_MAX_MS);
 
@@ -98,6 +98,8 @@ static bool wait_for_news(struct top *t, int64_t at_most_ms)
 		return true;
 	}
 	enum screen_event event = screen_wait(&t->screen, t->nodes->news_fd, ms);
+	if (event == SCREEN_DRAW && !is_asking) /* other columns may fit now */
+		return show(t);
 	if (event == SCREEN_DRAW && t->text.len > 0)
 		return screen_draw((const char *)t->text.data, t->text.len);
 	return event != SCREEN_END;
@@ -115,7 +117,7 @@ static bool ask_all(struct top *t)
 
 	watch_ask(t->nodes);
 	while (!watch_done(t->nodes) && left_ms > 0) {
-		if (!wait_for_news(t, left_ms))
+		if (!wait_for_news(t, left_ms, true))
 			return false;
 		left_ms = patience_ms - elapsed_ns(since) / NS_PER_MS;
 	}
@@ -130,7 +132,7 @@ static bool rest(struct top *t, struct instant since)
 	int64_t left_ms;
 
 	while ((left_ms = t->interval_ms - elapsed_ns(since) / NS_PER_MS) > 0) {
-		if (!wait_for_news(t, left_ms))
+		if (!wait_for_news(t, left_ms, false))
 			return false;
 		(void)watch_done(t->nodes);
 	}

@@ -182,7 +182,7 @@ class Top(ClusterCase):
 
     def test_a_narrow_terminal_cuts_no_number(self) -> None:
         """Danger: 1234 leases are shown as 123."""
-        terminal = Terminal(self, 40, "--node", self.cluster.addresses(), "top", "--interval", "100ms")
+        terminal = Terminal(self, 40, "--node", self.cluster.addresses(), "top", "--interval", "1h")
         terminal.sees(rb"waiters +clients")
         terminal.resize(40, 64)
 
