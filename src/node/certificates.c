@@ -136,7 +136,7 @@ void certificates_read(struct certificates *c, const struct clocks *now, bool as
 	tls_files_serve(&c->files, now, asked);
 	atomic_store_explicit(&c->counts->reload_errors,
 		atomic_load_explicit(&c->files.errors, memory_order_relaxed), memory_order_relaxed);
-	atomic_store_explicit(&c->counts->refused, c->files.wrong_said, memory_order_relaxed);
+	atomic_store_explicit(&c->counts->refused, c->files.refuses, memory_order_relaxed);
 }
 
 void certificates_warn(struct certificates *c, const struct clocks *now)

@@ -63,8 +63,7 @@ static void look(void *arg)
 	(void)tls_files_look(&p->files, &p->now, p->asked);
 	atomic_store_explicit(&n->tls_counts.peer_reload_errors,
 		atomic_load_explicit(&p->files.errors, memory_order_relaxed), memory_order_relaxed);
-	atomic_store_explicit(
-		&n->tls_counts.peer_refused, p->files.wrong_said, memory_order_relaxed);
+	atomic_store_explicit(&n->tls_counts.peer_refused, p->files.refuses, memory_order_relaxed);
 }
 
 static void serve_files(struct node *n, const struct clocks *now)

@@ -63,7 +63,7 @@ static void refused(struct tls_files *f, const struct clocks *now, bool asked, c
 	bool lasts = now->mclk - f->wrong_at >= WRONG_S * SECOND_NS;
 	if (!asked && (f->wrong_said || !lasts))
 		return;
-	f->wrong_said = true;
+	f->wrong_said = f->refuses = true;
 	(void)atomic_fetch_add_explicit(&f->errors, 1, memory_order_relaxed);
 	log_error(
 		"%s; %s stays in force", why, f->stays != NULL ? f->stays : "what was read before");
@@ -90,7 +90,7 @@ bool tls_files_look(struct tls_files *f, const struct clocks *now, bool asked)
 		return false;
 	}
 	f->wrong_at = 0;
-	f->wrong_said = false;
+	f->wrong_said = f->refuses = false;
 	return true;
 }
 

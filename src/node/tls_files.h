@@ -30,6 +30,7 @@ struct tls_files {
 	uint64_t looked_at;           /* mclk */
 	uint64_t wrong_at; /* mclk; load() refuses what is there since then; 0: it does not */
 	bool wrong_said;
+	bool refuses;   /* it has said so of this content or an earlier one, and taken none since */
 	bool unchanged; /* at the last look */
 };
 

@@ -157,10 +157,12 @@ static void what_stays_wrong_is_said_once(void **state)
 	assert_string_equal(w.in_force, "one");
 	(void)unlink(w.cert);
 	pass(10);
+	assert_true(w.files.refuses); /* a failed repair does not end the alert */
 	pass(30);
 	assert_int_equal(w.files.errors, 2);
 	write_file(w.cert, "one");
 	pass(10);
+	assert_false(w.files.refuses);
 	assert_int_equal(w.level, LOG_INFO);
 }
 

@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} may lack locks that the others hold"
-          description: "It has no room for them, or has lost its state file. Restart no other master meanwhile."
+          description: "It has no room for them, or could not write its state file. Restart no other master meanwhile."
 
       - alert: LockerStateFileUnwritable
         expr: increase(locker_state_file_errors_total[2m]) > 0
