@@ -95,8 +95,9 @@ void config_warn_of_state_files(const struct config *c, bool first_boot, bool al
 	char path[CONFIG_STATE_PATH_BYTES];
 	if (c->ephemeral && config_has_state_file(c, c->id, path))
 		log_warn("%s is passed over, and will not know of the locks that are granted now: "
-			 "before a start with it, stop this node and wait for --max-lease",
-			path);
+			 "before a start with it, stop this node, wait for --max-lease, and remove "
+			 "node-%u.leases beside it",
+			path, c->id);
 	/* The masters of a new cluster may share a folder. */
 	for (unsigned id = 1; first_boot && !c->ephemeral && id <= NODE_ID_MAX; id++)
 		if (id != c->id && config_has_state_file(c, id, path) &&

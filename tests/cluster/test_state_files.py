@@ -371,6 +371,7 @@ class PassedOver(TestCase):
                 first = process.stderr.readline()
                 process.kill()
             self.assertIn(f"{state_path(node)} is passed over", first)
+            self.assertIn("remove node-1.leases", first)  # else a lock comes back with a token below later ones
             node.start()
 
 
