@@ -169,8 +169,8 @@ static void look_at_lease(struct holder *h)
 static const char *why_not_extended(enum locker_outcome reason)
 {
 	if (reason == LOCKER_REFUSED)
-		return "the nodes refuse the login or the extension: look at the user and its "
-		       "password";
+		return "the nodes refuse the login or the extension: look at the user's rights "
+		       "and password";
 	return reason == LOCKER_LOST ? "no extension was confirmed in time"
 				     : locker_outcome_sentence(reason);
 }

@@ -37,14 +37,18 @@ struct path *path_new(const char *given)
 }
 
 /* The given name is better while it holds: the directory may have been renamed, or lie below one
- * that this user may not enter. */
+ * that this user may not enter. But the directory may also have been removed and made anew. */
 const char *path_now(const struct path *p)
 {
-	struct stat here;
+	struct stat here, file;
 
 	if (!p)
 		return NULL;
 	bool has_stayed = p->given_at > 0 && stat(".", &here) == 0 && here.st_dev == p->device &&
 			  here.st_ino == p->inode;
-	return has_stayed ? p->whole + p->given_at : p->whole;
+	const char *given = p->whole + p->given_at;
+
+	if (!has_stayed)
+		return p->whole;
+	return stat(given, &file) == 0 || stat(p->whole, &file) < 0 ? given : p->whole;
 }

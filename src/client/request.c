@@ -301,6 +301,10 @@ static bool asks_another(const struct request *r, const struct locker_reply *rep
 
 	if (r->unwanted || r->node || (r->raw && r->raw->same_node))
 		return false;
+	/* Another node has granted the lock: this one may have an old file of users. */
+	if (said == LOCKER_REFUSED && r->of_lock && r->command.verb == LOCKER_EXTEND &&
+		strncmp(reply->message, "NOPERM ", strlen("NOPERM ")) == 0)
+		return true;
 	if (said == LOCKER_REFUSED)
 		return strcmp(reply->message, "ERR max number of clients reached") == 0;
 	if (said == LOCKER_LIMIT && r->conn->lane >= LANE_LINE)

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -126,9 +127,17 @@ static void test_secure_finds_the_file_in_a_renamed_directory(void **state)
 	assert_int_equal(rename(folder, renamed), 0);
 	expect_greeting(
 		"*7\r\n$5\r\nHELLO\r\n$1\r\n3\r\n$4\r\nAUTH\r\n$3\r\nkit\r\n$6\r\ngeheim\r\n" NAME);
-	assert_int_equal(unlink("password"), 0);
-	assert_int_equal(chdir("/"), 0);
+	/* The next deployment removes it, and makes it anew. */
+	char anew[sizeof folder + sizeof "/password"];
+	(void)snprintf(anew, sizeof anew, "%s/password", folder);
+	assert_int_equal(mkdir(folder, 0700), 0);
+	assert_int_equal(rename("password", anew), 0);
 	assert_int_equal(rmdir(renamed), 0);
+	expect_greeting(
+		"*7\r\n$5\r\nHELLO\r\n$1\r\n3\r\n$4\r\nAUTH\r\n$3\r\nkit\r\n$6\r\ngeheim\r\n" NAME);
+	assert_int_equal(chdir("/"), 0);
+	assert_int_equal(unlink(anew), 0);
+	assert_int_equal(rmdir(folder), 0);
 }
 
 /* `--passfile <(vault ...)`: there is more than one connection, and a pipe is read once. */
@@ -239,6 +248,30 @@ static void test_secure_a_kept_lock_is_at_risk(void **state)
 	locker_lock_free(lock);
 }
 
+/* Danger: one node that has missed a change of the rights costs the holder its lock. */
+static void test_secure_an_extension_goes_past_a_node_with_old_rights(void **state)
+{
+	const struct locker_lock_options wish = {.key = locker_text("k"), .ttl_ms = 3000};
+	struct locker_lock *lock;
+
+	assert_int_equal(locker_lock_new(world.client, &wish, &lock), LOCKER_OK);
+	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 0, "LOCK k "), GRANT("7", "2990"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	heard.calls = 0;
+	assert_int_equal(locker_extend_async(lock, 3000, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 0, "EXTEND k "), "-NOPERM no\r\n");
+	world_answer(&world, world_expect_start(&world, 1, "EXTEND k "), GRANT("7", "2990"));
+	assert_int_equal(world_await(&world, &heard), LOCKER_OK);
+	/* Where all refuse, each is asked once. */
+	heard.calls = 0;
+	assert_int_equal(locker_extend_async(lock, 3000, heard_fn, &heard), LOCKER_OK);
+	world_answer(&world, world_expect_start(&world, 1, "EXTEND k "), "-NOPERM no\r\n");
+	world_answer(&world, world_expect_start(&world, 0, "EXTEND k "), "-NOPERM no\r\n");
+	assert_int_equal(world_await(&world, &heard), LOCKER_REFUSED);
+	locker_lock_free(lock);
+}
+
 static void test_secure_refuses_what_makes_no_sense(void **state)
 {
 	(void)state;
@@ -290,6 +323,7 @@ int main(void)
 		TEST(test_secure_one_refuses_and_one_is_away),
 		TEST(test_secure_without_a_password),
 		TEST(test_secure_a_kept_lock_is_at_risk),
+		TEST(test_secure_an_extension_goes_past_a_node_with_old_rights),
 		TEST(test_secure_refuses_what_makes_no_sense),
 	};
 	return cmocka_run_group_tests_name("locker_secure", tests, NULL, NULL);
