@@ -165,8 +165,9 @@ void tls_expiry_serve(struct tls_expiry *e, const struct clocks *now)
 	bool early = e->revokes ? left > 0 : left > lifetime / 3 && e->dates.from <= now_s(now);
 	if (e->dates.until == 0 || early)
 		return;
-	if (e->said_at != 0 && now->mclk - e->said_at < every)
+	if (e->said_at != 0 && now->mclk - e->said_at < every && e->end_said == (left <= 0))
 		return;
+	e->end_said = left <= 0;
 	e->said_at = now->mclk;
 	say(e, now);
 }

@@ -53,6 +53,7 @@ struct tls_expiry {
 		       */
 	struct tls_dates dates;
 	uint64_t said_at; /* mclk; 0: not yet */
+	bool end_said;
 };
 
 void tls_expiry_serve(struct tls_expiry *e, const struct clocks *now);

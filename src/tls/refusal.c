@@ -77,7 +77,7 @@ static void explain_name(struct tls *t, const X509 *cert, char *ret, size_t byte
 	OPENSSL_free(number);
 }
 
-static void explain_verdict(struct tls *t, int verdict, const X509 *cert)
+static void explain_verdict(struct tls *t, int verdict, const X509 *cert, bool of_ca)
 {
 	char why[256] = "";
 	switch (verdict) {
@@ -94,6 +94,10 @@ static void explain_verdict(struct tls *t, int verdict, const X509 *cert)
 	case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
 		(void)snprintf(why, sizeof why, "no CA that is trusted here signed it: see cacert");
 		break;
+	case X509_V_ERR_CERT_HAS_EXPIRED:
+		(void)snprintf(why, sizeof why, "%s has expired",
+			of_ca ? "that of its CA" : "certificate");
+		break;
 	case X509_V_ERR_CERT_NOT_YET_VALID:
 		(void)snprintf(why, sizeof why, "it is not valid yet: is the clock right?");
 		break;
@@ -109,7 +113,7 @@ int verdict_note(int good, X509_STORE_CTX *x)
 	SSL *ssl = X509_STORE_CTX_get_ex_data(x, SSL_get_ex_data_X509_STORE_CTX_idx());
 	if (good == 0)
 		explain_verdict(SSL_get_app_data(ssl), X509_STORE_CTX_get_error(x),
-			X509_STORE_CTX_get0_cert(x));
+			X509_STORE_CTX_get0_cert(x), X509_STORE_CTX_get_error_depth(x) > 0);
 	return good;
 }
 

@@ -13,6 +13,7 @@ import urllib.error
 import urllib.request
 
 import netns
+from certs import LONG_AGO, Certs
 from harness import LOCKER_CLI, LOCKERD, Client, TestCase, eventually, main, nodes_in_use, put_away
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -129,6 +130,19 @@ class Secrets(Folder):
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn("ci.crt is NOT made", done.stderr)
         self.assertNotIn("ci.crt", os.listdir(pki))
+
+    def test_a_ca_that_ends_first_is_named(self) -> None:
+        """Danger: a renewal helps nothing, and the nodes say that a year is left."""
+        certs = Certs(self, "--days", "1")
+        done = run(os.path.join(TOOLS, "certs"), certs.folder, "--client", "ci")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("ci.crt is good only until its CA ends", done.stderr)
+        self.assertEqual(run(os.path.join(TOOLS, "certs"), certs.folder, "--client", "ops", "--days", "9").stderr, "")
+        certs.make_dated("old", *LONG_AGO)
+        certs.replace("ca.crt", certs("old.crt"))
+        done = run(os.path.join(TOOLS, "certs"), certs.folder, "--client", "late")
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn("ca.crt has ended", done.stderr)
 
     def test_a_revocation_that_fails_says_so(self):
         pki = os.path.join(self.folder, "pki")

@@ -210,6 +210,12 @@ static void the_end_of_a_certificate_is_told_in_time(void **state)
 	assert_non_null(strstr(w.line, "node.crt ended 1 h ago"));
 	assert_false(tls_dates_hold(e.dates, &w.now));
 	assert_int_equal(tls_dates_left_s(e.dates, &w.now), -7200);
+	e = expiry(60, 90 * DAY);
+	tls_expiry_serve(&e, &w.now);
+	assert_int_equal(w.level, LOG_WARN);
+	pass(60);
+	tls_expiry_serve(&e, &w.now);
+	assert_int_equal(w.level, LOG_ERROR); /* not an hour later */
 	e = (struct tls_expiry){.path = "none"};
 	assert_int_equal(lines_within(&e, 1), 0);
 }
