@@ -26,6 +26,17 @@ static int64_t voting(const struct resp_value *nodes, bool late)
 	return n;
 }
 
+/* It may be this node that is behind: a full disk keeps it from taking a configuration. */
+static bool knows_later_epoch(const struct resp_value *nodes)
+{
+	const struct resp_value *list = value_of(nodes, "nodes");
+	const struct resp_value *node = list != NULL ? list + 1 : NULL;
+	for (int64_t i = 0; list != NULL && i < list->num; i++, node += node->size)
+		if (number_of(node, "epoch") > number_of(nodes, "epoch"))
+			return true;
+	return false;
+}
+
 bool ready_write(const struct report *r, struct buf *why)
 {
 	const struct resp_value *stats = r->about[TOPIC_STATS];
@@ -53,6 +64,9 @@ bool ready_write(const struct report *r, struct buf *why)
 			votes, number_of(stats, "masters"), quorum);
 		if (late > 0)
 			put(why, "; the links to %" PRId64 " more are too slow or silent", late);
+		if (knows_later_epoch(nodes))
+			put(why, "; this node lacks the latest configuration: if that lasts, see "
+				 "its log");
 	} else {
 		put(why, "ready: %" PRId64 " of %" PRId64 " masters vote\n", votes,
 			number_of(stats, "masters"));

@@ -33,7 +33,10 @@ static void note_lacking(struct node *n, const struct clocks *now)
 		l->until_mclk = now->mclk + engine_quarantine_ns(n->cfg.max_lease_ms,
 						    n->cfg.attempt_ms, n->cfg.drift_ppm);
 	l->refusals = refusals;
-	uint64_t left_ms = l->until_mclk > now->mclk ? (l->until_mclk - now->mclk) / MS : 0;
+	/* No lock rests on the copy of another node. */
+	uint64_t left_ms = n->role == ROLE_MASTER && l->until_mclk > now->mclk
+				   ? (l->until_mclk - now->mclk) / MS
+				   : 0;
 	atomic_store_explicit(&l->left_ms, left_ms, memory_order_relaxed);
 }
 

@@ -344,6 +344,19 @@ class Start(TestCase):
                 cluster.rule([(3, 1), (1, 3)], {"delay": [delay_ms, delay_ms]})
                 eventually(lambda wanted=expected: warnings() == wanted, f"the warnings are {expected}")
 
+    def test_a_replica_with_a_full_disk_blames_no_master(self) -> None:
+        with Cluster(3) as cluster:
+            address = free_address()
+            replica = cluster.add_node(http=address)
+            self.assertEqual(cluster.set_nodes_at_last((1, 2, 3), (4,)), b"OK")
+            replica.break_disk()
+            with cluster[1].client() as operator:
+                operator.send("SETNODES", "MASTERS", 1, 2)  # waits for the replica
+                eventually(lambda: "lacks the latest configuration" in get(address, "/ready")[2], "it says why")
+            eventually(lambda: scrape(replica)["locker_state_file_errors_total", ""] > 0, "it has noticed")
+            self.assertEqual(scrape(replica)["locker_lacking_seconds", ""], 0)
+            replica.mend_disk()
+
     def test_not_ready_while_it_stops(self):
         """A master with a young lock lingers, here for 17 s. A load balancer is to know at once."""
         with Cluster(3, start=False, attempt_time=10000) as cluster:
