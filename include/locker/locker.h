@@ -502,6 +502,7 @@ struct locker_observer;
  * another one. Of changes that follow one another quickly the last is reported. Tokens only grow.
  * An update may be reported while it is under way. The value before it may then be reported again:
  * for good if the update fails, else until a node or a majority shows the update once more.
+ * A node that has missed the extensions reports nobody; then the same token follows.
  */
 typedef void (*locker_observer_fn)(
 	void *context, struct locker_observer *observer, const struct locker_reply *reply);

@@ -156,6 +156,20 @@ static bool has_the_locks(const struct verdict *v, const struct told *master)
 	return true;
 }
 
+static bool can_come_back(const struct verdict *v, const struct told *master)
+{
+	if (master->refuses_files)
+		return obstacle(v,
+			"master %u cannot use a file of certificates or secrets, and may not start "
+			"with it: see its log",
+			master->id);
+	if (master->cert_has_ended)
+		return obstacle(v,
+			"the --peer-cert of master %u has ended, so it gets no new links: renew it",
+			master->id);
+	return true;
+}
+
 static bool each_master(
 	const struct verdict *v, bool (*holds)(const struct verdict *, const struct told *))
 {
@@ -196,7 +210,8 @@ enum status readiness_of(const struct watched *all, struct readiness *ret)
 		return STATUS_REFUSED;
 	}
 	if (!each_master(&v, votes) || !each_master(&v, hears_the_others) ||
-		!each_master(&v, hears_all_coordinators) || !each_master(&v, has_the_locks))
+		!each_master(&v, hears_all_coordinators) || !each_master(&v, has_the_locks) ||
+		!each_master(&v, can_come_back))
 		return STATUS_UNSURE;
 	ret->epoch = v.latest->view.epoch;
 	ret->quorum = masters / 2 + 1;

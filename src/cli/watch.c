@@ -50,6 +50,8 @@ static bool take_stats(struct told *t, const struct resp_value *reply)
 	t->threads = gauge(reply, "threads");
 	t->comparing = gauge(reply, "comparing");
 	t->lacking_ms = gauge(reply, "lacking_ms");
+	t->refuses_files = gauge(reply, "tls_files_refused") > 0;
+	t->cert_has_ended = gauge(reply, "tls_peer_cert_expires_in_seconds") == 0;
 	t->now = (struct counters){.at_ns = instant_now().boot_ns,
 		.commands = gauge(reply, "total_commands_processed"),
 		.granted = gauge(reply, "granted"),

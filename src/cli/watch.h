@@ -36,6 +36,8 @@ struct told {
 	struct counters now, before;
 	int64_t leases, promises, waiters, clients, threads;
 	int64_t comparing, lacking_ms; /* -1: a node of the first release */
+	bool refuses_files;            /* of certificates or secrets */
+	bool cert_has_ended;           /* the one for other nodes */
 	struct cluster_view view;
 	struct hot_list keys, lines;
 };

@@ -123,6 +123,17 @@ class NodesCheck(Checking):
             self.says(DONE, "may stop", nodes, "--quick", "--wait", "10s")
             join()
 
+    def test_it_objects_to_a_master_that_could_not_come_back(self) -> None:
+        with Cluster(3) as cluster:
+            self.agrees(cluster)
+            for field, part in ((b"+tls_files_refused\r\n:1", "master 3 cannot use a file"),
+                                (b"+tls_peer_cert_expires_in_seconds\r\n:0", "--peer-cert of master 3 has ended")):
+                address = free_address()
+                with socket.create_server(split(address)) as listener, cluster[3].client() as third:
+                    join = background(relay, listener, third.sock, b"$7\r\nwaiters\r\n:0", field, 0)
+                    self.says(NOT_NOW, part, f"{cluster[1].address},{cluster[2].address},{address}", "--quick")
+                    join()
+
     def test_an_address_that_hangs_leaves_no_old_verdict(self) -> None:
         host, port = free_address().split(":")
         with Cluster(3) as cluster, socket.create_server((host, int(port))) as silent:
