@@ -123,7 +123,7 @@ class Strangers(Machines):
         self.said(1, "10.77.0.1:7501 can be reached from other machines and takes anybody for a node")
         with Client(self.address(1)) as client:
             self.assertIn(b"open:clients,peers\r\n", client.cmd("INFO", "locker"))
-            self.assertEqual(client.cmd("NODES")[-2:], [b"open", b"clients,peers"])
+            self.assertEqual(client.cmd("NODES")[14:16], [b"open", b"clients,peers"])
 
     def test_a_page_that_strangers_can_read(self):
         """Users do not protect it."""

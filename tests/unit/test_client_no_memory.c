@@ -67,8 +67,9 @@ static void list_of_clients_is_whole_or_refused(void **state)
 	assert_in_range(whole, 1, 11);
 }
 
-/* The bytes of the reply to @command if realloc() fails at its call @n; 0: the client is closed. */
-static size_t reply_bytes(void **state, const char *command, unsigned n)
+/* The blanks and line ends in the reply to @command if realloc() fails at its call @n; 0: the
+ * client is closed. */
+static size_t count_gaps(void **state, const char *command, unsigned n)
 {
 	assert_int_equal(world_setup(state), 0);
 	struct wire *x = dial(0);
@@ -77,9 +78,11 @@ static size_t reply_bytes(void **state, const char *command, unsigned n)
 	feed(x);
 	turns(2);
 	fails_in = 0;
-	size_t bytes = x->open ? x->link.out.len : 0;
+	size_t gaps = 0; /* not bytes: INFO has figures that vary */
+	for (size_t i = 0; x->open && i < x->link.out.len; i++)
+		gaps += x->link.out.data[i] <= ' ';
 	assert_int_equal(world_teardown(state), 0);
-	return bytes;
+	return gaps;
 }
 
 /* Danger: a script reads an INFO without its `state`, or a user without the rights. */
@@ -88,13 +91,13 @@ static void texts_are_whole_or_not_sent(void **state)
 	static const char *const texts[] = {
 		"INFO", "CLIENT INFO", "ACL LIST", "ACL GETUSER default"};
 	for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-		size_t whole = reply_bytes(state, texts[i], 0);
+		size_t whole = count_gaps(state, texts[i], 0);
 		unsigned closed = 0;
 		for (unsigned n = 1; n <= 12; n++) {
-			size_t bytes = reply_bytes(state, texts[i], n);
-			if (bytes != 0 && bytes != whole)
-				fail_msg("%s: %zu of %zu bytes", texts[i], bytes, whole);
-			closed += bytes == 0;
+			size_t gaps = count_gaps(state, texts[i], n);
+			if (gaps != 0 && gaps != whole)
+				fail_msg("%s: %zu of %zu gaps", texts[i], gaps, whole);
+			closed += gaps == 0;
 		}
 		assert_in_range(closed, 1, 11);
 	}

@@ -233,12 +233,16 @@ static void test_http_ready_waits_for_the_vote(void **state)
 static void test_http_ready_counts_no_master_of_another_epoch(void **state)
 {
 	(void)state;
-	const int64_t others[] = {0, EPOCH - 1, EPOCH + 1};
+	const int64_t others[] = {0, EPOCH - 1};
 	for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
 		reply_nodes("active", others[i]);
 		expect_ready(false, "not ready: no lock can be granted: 1 of 2 masters vote, and 2 "
 				    "are needed\n");
 	}
+	reply_nodes("active", EPOCH + 1);
+	expect_ready(false,
+		"not ready: no lock can be granted: 1 of 2 masters vote, and 2 are needed; "
+		"this node lacks the latest configuration: if that lasts, see its log\n");
 }
 
 /* Keys and values are bytes of users, and JSON is UTF-8. */
