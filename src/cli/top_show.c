@@ -292,6 +292,29 @@ static unsigned print_late(FILE *f, const struct told *t, bool red)
 	return any;
 }
 
+/* A change of the members that runs, or that a node has accepted and nobody has finished. Only the
+ * node that runs a change tells of its steps. Returns the number of lines. */
+static unsigned print_change(FILE *f, const struct row *rows, unsigned n, bool red)
+{
+	const struct told *accepted = NULL;
+
+	for (unsigned i = 0; i < n; i++) {
+		const struct told *t = rows[i].told;
+
+		if (t && t->view.steps > 0) {
+			fprintf(f, "node %u: change, step %" PRId64 " of %" PRId64 ", %s\n", t->id,
+				t->view.step, t->view.steps, t->view.text);
+			return 1;
+		}
+		if (t && *t->view.begun && !accepted)
+			accepted = t;
+	}
+	if (accepted)
+		fprintf(f, "%snode %u: a change to %s is begun and not decided%s\n", red ? RED : "",
+			accepted->id, accepted->view.begun, red ? PLAIN : "");
+	return accepted != NULL;
+}
+
 static void print_hottest(FILE *f, const struct watched *all, bool lines, unsigned max)
 {
 	static const struct column of_keys[] = {{"ops/s", true}, {"hot keys", false}};
@@ -333,6 +356,7 @@ void top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
 	/* Two heads, and a blank before each. */
 	unsigned used = 2 + 1 + n + print_silent(f, all) + 4;
 	used += print_warnings(f, nodes, n, rows > 0);
+	used += print_change(f, nodes, n, rows > 0);
 	for (unsigned i = 0; i < n; i++)
 		used += print_late(f, nodes[i].told, rows > 0);
 	if (rows > 0 && used + 2 * KEYS_SHOWN > rows)
@@ -382,6 +406,8 @@ static void json_node(FILE *f, const struct row *row)
 	json_string(f, bytes_str(t ? t->open : ""));
 	fputs(",\"acl-digest\":", f);
 	json_string(f, bytes_str(t ? t->digest : ""));
+	fputs(",\"begun\":", f);
+	json_string(f, bytes_str(t ? t->view.begun : ""));
 	json_rate(f, "ops-per-second", r.commands);
 	json_rate(f, "grants-per-second", r.granted);
 	json_rate(f, "refusals-per-second", r.refused);

@@ -162,8 +162,9 @@ function showNodes(state) {
 			n.id === self ? "" : {text: String(n.links), kind: n.links === 0 ? "bad" : ""},
 			n.id === self ? "" : n["heard-ms"] < 0 ? "never" : span(n["heard-ms"]) + " ago",
 			{text: n.address, kind: "wide"}, n.version]), "");
-	$("change").hidden = change === null;
+	$("change").hidden = change === null && state.nodes.begun === "";
 	if (change !== null) setText($("change"), "The members are being changed, step " + change.step + " of " + change.steps + ": " + change.text);
+	else if (state.nodes.begun !== "") setText($("change"), "A change to " + state.nodes.begun + " is begun and not decided. If its command has failed, it may still take effect: repeat that command.");
 }
 
 function holderCells(state, holder) {

@@ -522,6 +522,18 @@ class Page(TestCase):
             self.shows("#nodes", "active, late")
             self.assertEqual(self.page.complaints, [])
 
+    def test_a_half_made_change(self) -> None:
+        """Danger: all looks well, a master is stopped, and the removal of another one takes effect."""
+        with Cluster(3, start=False, attempt_time=300) as cluster:
+            give_http(cluster)
+            cluster.start()
+            cluster.wait_active()
+            cluster[2].pause()
+            self.assertWord(cluster.set_nodes((1, 2)), "NOQUORUM")
+            self.page.open(f"http://{cluster[1].options['http']}/")
+            self.shows("#change", "A change to masters 1,2, replicas none is begun and not decided.")
+            self.assertFalse(self.page.value("document.getElementById('change').hidden"))
+
     def test_page(self):
         page = self.page
         self.shows("#verdict", "Locks are granted")

@@ -63,6 +63,7 @@ class WaysOut(TestCase):
             cluster[2].start()
             warning = "a change to masters 1,2, replicas none is begun"
             self.assertIn(warning, locker(cluster.nodes[:1], "nodes").stdout)
+            self.assertIn(f"node 1: {warning}", locker(cluster.nodes, "top", "--once", "--interval", "1s").stdout)
             check = locker(cluster.nodes, "nodes", "check", "--wait", "60s")
             self.assertEqual((check.returncode, check.stderr.count(warning)), (0, 1), check.stderr)
             self.assertEqual(cluster.set_nodes_at_last((1, 2)), b"OK")
