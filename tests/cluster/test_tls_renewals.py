@@ -6,7 +6,7 @@ import re
 import signal
 import subprocess
 
-from certs import FAR_AHEAD, Certs
+from certs import FAR_AHEAD, LONG_AGO, Certs
 from harness import LOCKER_CLI, LOCKERD, eventually, main, put_away
 from shells import Shell
 from test_library import PROGRAMS
@@ -116,6 +116,14 @@ class Renewals(TlsCase):
             self.certs.replace("node.key", self.certs(wrong))
             self.assertIn("no key for the certificate", self.reload())
             self.assertEqual(self.complaint(), "")
+
+    def test_a_ca_that_has_ended_is_named(self) -> None:
+        """Danger: the operator renews a certificate of the node that is good."""
+        self.start()
+        self.certs.make_dated("old", *LONG_AGO)
+        self.certs.openssl("ca", "-batch", "-config", "dated.cnf", "-ss_cert", "ca.crt", "-selfsign", "-notext",
+                           "-startdate", LONG_AGO[0], "-enddate", LONG_AGO[1], "-out", "ended.crt")
+        self.assertIn("that of its CA has expired", self.complaint(cacert="ended.crt"))
 
     def test_a_root_may_leave_the_chain(self) -> None:
         leaf = self.certs.join("leaf.crt", self.certs("node.crt"))
