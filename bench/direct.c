@@ -12,6 +12,8 @@
 #include "secure.h"
 #include "wire/resp.h"
 
+_Static_assert((int)THREADS_MAX <= (int)ADDRESSES_MAX, "each thread has an address");
+
 enum {
 	PATIENCE_MS = 10000,
 	REPLY_BYTES = 16384,

@@ -17,11 +17,12 @@
 #include "secure.h"
 #include "zipf.h"
 
-#define MS_NS         UINT64_C(1000000)
-#define LOOK_AGAIN_NS (100 * MS_NS) /* whether it was asked to stop */
-#define MEET_NS       MS_NS
-#define GREET_MAX_NS  (10000 * MS_NS)
-#define DRAIN_MAX_NS  (10000 * MS_NS)
+#define MS_NS          UINT64_C(1000000)
+#define LOOK_AGAIN_NS  (100 * MS_NS) /* whether it was asked to stop */
+#define MEET_NS        MS_NS
+#define GREET_MAX_NS   (10000 * MS_NS)
+#define DRAIN_MAX_NS   (10000 * MS_NS)
+#define SILENCE_MAX_NS (10000 * MS_NS)
 
 enum {
 	OUTPUT_MAX_BYTES = 64 * 1024 * 1024,
@@ -43,7 +44,8 @@ struct conn {
 	void *talk;
 	unsigned number;
 	bool ready;
-	struct list resting; /* on worker->resting while a place is idle */
+	unsigned lane;       /* of the thread's addresses: names its pace and its list */
+	struct list resting; /* on worker->resting[lane] while a place is idle */
 	struct place *places;
 	/* Where answers come in the order of the requests: the places in flight, oldest first. */
 	unsigned *ring;
@@ -70,13 +72,13 @@ struct worker {
 	struct conn *conns;
 	unsigned n_conns, n_live, n_ready;
 	uint64_t in_flight;
-	struct list resting;
+	unsigned n_lanes;
+	struct list resting[ADDRESSES_MAX];
 	enum phase phase;
-	uint64_t now_ns, give_up_ns;
+	uint64_t now_ns, give_up_ns, answered_ns;
 	uint64_t count_from_ns, end_ns;
 	struct prng prng;
 	struct zipf zipf;
-	struct pace pace;
 };
 
 static const struct flow take_all = {100, {OP_TAKE}};
@@ -160,7 +162,7 @@ static void give_idle(struct conn *c, unsigned number)
 {
 	c->idle[c->n_idle++] = number;
 	if (c->n_idle == 1)
-		list_add_tail(&c->worker->resting, &c->resting);
+		list_add_tail(&c->worker->resting[c->lane], &c->resting);
 }
 
 static void fill(struct worker *w)
@@ -173,21 +175,23 @@ static void fill(struct worker *w)
 	}
 }
 
-/* Begin what is due, the connections in turns. */
-static void keep_pace(struct worker *w)
+/* Begin what is due at one address, its connections in turns. */
+static void keep_pace(struct worker *w, unsigned lane)
 {
+	struct pace *pace = &w->load->paces[lane];
+	struct list *resting = &w->resting[lane];
 	uint64_t due_ns;
 
-	while ((due_ns = pace_due_ns(&w->pace)) <= w->now_ns && due_ns < w->end_ns &&
-		!list_empty(&w->resting)) {
-		struct conn *c = container_of(w->resting.next, struct conn, resting);
+	while ((due_ns = pace_due_ns(pace)) <= w->now_ns && due_ns < w->end_ns &&
+		!list_empty(resting)) {
+		struct conn *c = container_of(resting->next, struct conn, resting);
 		unsigned number = take_idle(c);
 
 		if (c->n_idle > 0)
-			list_move_tail(&w->resting, &c->resting);
+			list_move_tail(resting, &c->resting);
 		(void)draw(w, c, number);
 		send_step(c, number, due_ns);
-		pace_go_on(&w->pace);
+		pace_go_on(pace);
 	}
 }
 
@@ -214,14 +218,18 @@ static void count(struct worker *w, const struct place *p, const struct answer *
 {
 	struct stats *stats = &w->load->stats;
 	enum op op = p->flow->steps[p->step];
+	bool grants = a->verdict == VERDICT_YES && (op == OP_LOCK || op == OP_SET || op == OP_WAIT);
 
 	histogram_add(&stats->latency[op], w->now_ns - p->due_ns);
-	w->load->end_ns = w->now_ns;
+	if (w->end_ns == UINT64_MAX)
+		w->load->end_ns = w->now_ns;
+	if (w->now_ns > w->end_ns)
+		stats_count_late(stats, grants);
 	if (a->verdict == VERDICT_ERROR)
 		stats_count_error(stats, a->word, 1);
 	else if (a->verdict == VERDICT_NO)
 		stats->refused++;
-	else if (op == OP_LOCK || op == OP_SET || op == OP_WAIT)
+	else if (grants)
 		stats->granted++;
 	else if (op == OP_RELEASE)
 		stats->released++;
@@ -261,13 +269,14 @@ void load_answered(struct conn *c, const struct answer *a)
 	p->in_flight = false;
 	c->in_flight--;
 	w->in_flight--;
+	w->answered_ns = w->now_ns;
 	atomic_store_explicit(&l->answers,
 		atomic_load_explicit(&l->answers, memory_order_relaxed) + 1, memory_order_relaxed);
 	if (p->flow == &take_all) {
 		if (a->verdict != VERDICT_YES)
 			fail(w, "cannot take the leases",
 				a->verdict == VERDICT_NO ? bytes_str("held by others") : a->word);
-	} else if (p->due_ns >= w->count_from_ns) {
+	} else if (w->now_ns >= w->count_from_ns) {
 		count(w, p, a);
 	}
 	if (a->verdict == VERDICT_YES && p->flow->steps[p->step + 1] != OP_NONE) {
@@ -286,8 +295,9 @@ static void drain(struct worker *w)
 {
 	if (w->phase == PHASE_RUN) {
 		w->load->end_ns = w->now_ns < w->end_ns ? w->now_ns : w->end_ns;
-		if (w->load->config->rate > 0)
-			load_count_unsent(w->load, &w->pace, w->count_from_ns, w->load->end_ns);
+		w->load->is_cut_off = w->n_live == 0;
+		if (!workload_is(w->load->config->workload, ONCE))
+			w->end_ns = w->load->end_ns;
 	}
 	w->phase = PHASE_DRAIN;
 	w->give_up_ns = w->now_ns + DRAIN_MAX_NS;
@@ -310,9 +320,11 @@ static void run(struct worker *w, uint64_t start_ns)
 	w->count_from_ns = start_ns + cfg->warmup_ns;
 	w->end_ns =
 		workload_is(cfg->workload, ONCE) ? UINT64_MAX : w->count_from_ns + cfg->measure_ns;
-	if (cfg->rate > 0)
-		pace_init(&w->pace, start_ns, cfg->rate, w->load->index, cfg->threads);
-	else
+	w->load->n_paces = cfg->rate > 0 ? w->n_lanes : 0;
+	for (unsigned i = 0; i < w->load->n_paces; i++)
+		pace_init(&w->load->paces[i], start_ns, cfg->rate,
+			w->load->index + i * cfg->threads, w->n_lanes * cfg->threads);
+	if (cfg->rate == 0)
 		fill(w);
 }
 
@@ -342,6 +354,20 @@ static bool all_taken(const struct worker *w)
 	return atomic_load(&w->load->shared->next_key) >= w->load->config->keys;
 }
 
+/* Work that ends with its last key, not with a time, would wait for a hung node without end. */
+static void end_if_silent(struct worker *w)
+{
+	if (w->now_ns - w->answered_ns < SILENCE_MAX_NS)
+		return;
+	for (unsigned i = 0; i < w->n_conns; i++) {
+		if (w->conns[i].in_flight > 0) {
+			fail(w, address_of(&w->conns[i]), bytes_str("no answer for 10 s"));
+			over(w);
+			return;
+		}
+	}
+}
+
 static void on_work(void *self)
 {
 	struct worker *w = self;
@@ -351,6 +377,10 @@ static void on_work(void *self)
 
 	if (w->phase < PHASE_DRAIN && (atomic_load(&s->stop) || w->n_live == 0))
 		drain(w);
+	if (w->phase == PHASE_GREET || w->phase == PHASE_MEET)
+		w->answered_ns = w->now_ns;
+	else if (w->phase == PHASE_TAKE || (w->phase == PHASE_RUN && w->end_ns == UINT64_MAX))
+		end_if_silent(w);
 	switch (w->phase) {
 	case PHASE_GREET:
 		if (w->n_ready < w->n_conns) {
@@ -373,8 +403,8 @@ static void on_work(void *self)
 			run(w, start_ns);
 		break;
 	case PHASE_RUN:
-		if (cfg->rate > 0)
-			keep_pace(w);
+		for (unsigned i = 0; i < w->load->n_paces; i++)
+			keep_pace(w, i);
 		if (w->now_ns >= w->end_ns || (workload_is(cfg->workload, ONCE) && all_taken(w)))
 			drain(w);
 		break;
@@ -396,9 +426,12 @@ static uint64_t on_wait_ns(void *self)
 		return MEET_NS;
 	if (w->phase == PHASE_RUN) {
 		until_ns = w->end_ns < until_ns ? w->end_ns : until_ns;
-		if (w->load->config->rate > 0 && !list_empty(&w->resting) &&
-			pace_due_ns(&w->pace) < until_ns)
-			until_ns = pace_due_ns(&w->pace);
+		for (unsigned i = 0; i < w->load->n_paces; i++) {
+			uint64_t due_ns = pace_due_ns(&w->load->paces[i]);
+
+			if (!list_empty(&w->resting[i]) && due_ns < until_ns)
+				until_ns = due_ns;
+		}
 	}
 	return until_ns > now_ns ? until_ns - now_ns : 0;
 }
@@ -478,7 +511,7 @@ static bool conn_open(struct worker *w, struct conn *c)
 	if (!c->link)
 		return false;
 	c->link->user = c;
-	list_add_tail(&w->resting, &c->resting);
+	list_add_tail(&w->resting[c->lane], &c->resting);
 	w->n_live++;
 	c->talk = w->codec->open(w->codec_shared, c, &c->link->out);
 	if (!c->talk)
@@ -494,14 +527,19 @@ static bool setup(struct worker *w)
 	struct load *l = w->load;
 	const struct load_config *cfg = l->config;
 	unsigned i = l->index;
+	unsigned each = cfg->connections / cfg->threads, rest = cfg->connections % cfg->threads;
+	/* In a row, so that each thread has connections to all addresses. */
+	unsigned first = i * each + (i < rest ? i : rest);
 
-	list_init(&w->resting);
 	w->codec = cfg->workload->codec;
 	w->count_from_ns = UINT64_MAX;
 	prng_seed(&w->prng, cfg->seed + i);
 	if (cfg->zipf > 0)
 		zipf_init(&w->zipf, cfg->keys, cfg->zipf);
-	w->n_conns = cfg->connections / cfg->threads + (i < cfg->connections % cfg->threads);
+	w->n_conns = each + (i < rest);
+	w->n_lanes = w->n_conns < cfg->n_addresses ? w->n_conns : cfg->n_addresses;
+	for (unsigned k = 0; k < w->n_lanes; k++)
+		list_init(&w->resting[k]);
 	const struct io_config io = {.max_links = w->n_conns,
 		.full_reply = "",
 		.listen_fd = -1,
@@ -524,7 +562,8 @@ static bool setup(struct worker *w)
 	}
 	for (unsigned k = 0; k < w->n_conns; k++) {
 		w->conns[k].worker = w;
-		w->conns[k].number = i + k * cfg->threads;
+		w->conns[k].number = first + k;
+		w->conns[k].lane = k % cfg->n_addresses;
 		list_init(&w->conns[k].resting);
 	}
 	for (unsigned k = 0; k < w->n_conns; k++) {

@@ -7,7 +7,7 @@
 #include "stats.h"
 #include "workload.h"
 
-enum { KEY_BYTES_MIN = 8 };
+enum { KEY_BYTES_MIN = 8, ADDRESSES_MAX = 64 };
 
 struct load_config {
 	const char *const *addresses;
@@ -53,12 +53,13 @@ struct load {
 	int wake_fd;    /* an eventfd of its own */
 	struct stats stats;
 	_Atomic uint64_t answers; /* so far, for the progress line */
-	uint64_t end_ns;          /* of the last answer that counts, or of the time to measure */
-	char why[256];            /* why it could not run, or "" */
+	uint64_t end_ns;          /* of the counted time; with workload ONCE: of the last answer */
+	/* Of an open loop, one for each address: a slow node does not shed its load on others. */
+	struct pace paces[ADDRESSES_MAX];
+	unsigned n_paces;
+	bool is_cut_off; /* it has lost all its connections: its requests stay due all the same */
+	char why[256];   /* why it could not run, or "" */
 };
 
 /* Body of a thread; @arg: struct load. Returns NULL; load->why tells of failure. */
 void *load_run(void *arg);
-/* At the end of an open loop: what was due and never sent has waited at least until then. Left out,
- * a server that cannot keep up would look better the later it is. */
-void load_count_unsent(struct load *l, struct pace *p, uint64_t count_from_ns, uint64_t until_ns);

@@ -30,16 +30,18 @@ static void on_signal(int number)
 	atomic_store(&shared.stop, true);
 }
 
-void load_count_unsent(struct load *l, struct pace *p, uint64_t count_from_ns, uint64_t until_ns)
+/* What was due in an open loop and never sent has waited at least until the end. Left out, a server
+ * that cannot keep up would look better the later it is. */
+static void count_unsent(struct load *l, uint64_t last_end_ns)
 {
 	enum op op = l->config->workload->flows[0].steps[0];
-	uint64_t due_ns;
+	uint64_t until_ns = l->is_cut_off ? last_end_ns : l->end_ns, due_ns;
 
-	for (; (due_ns = pace_due_ns(p)) < until_ns; pace_go_on(p)) {
-		if (due_ns < count_from_ns)
-			continue;
-		histogram_add(&l->stats.latency[op], until_ns - due_ns);
-		l->stats.unsent++;
+	for (struct pace *p = l->paces; p < l->paces + l->n_paces; p++) {
+		for (; (due_ns = pace_due_ns(p)) < until_ns; pace_go_on(p)) {
+			histogram_add(&l->stats.latency[op], until_ns - due_ns);
+			l->stats.unsent++;
+		}
 	}
 }
 
@@ -109,7 +111,7 @@ static void raise_file_limit(void)
 }
 
 /* Run all threads to their end; why they could not, or "". */
-static const char *run(struct options *o, struct thread *threads, struct stats *total)
+static const char *run(struct options *o, struct thread *threads)
 {
 	_Atomic unsigned running = 0;
 	const char *why = "";
@@ -138,15 +140,14 @@ static const char *run(struct options *o, struct thread *threads, struct stats *
 
 		(void)pthread_join(threads[i].id, NULL);
 		(void)close(l->wake_fd);
-		stats_merge(total, &l->stats);
 		if (l->why[0] != '\0')
 			why = l->why;
 	}
 	return why;
 }
 
-/* From the end of the warm-up to the last answer. */
-static double seconds(const struct options *o, const struct thread *threads)
+/* Returns the seconds from the end of the warm-up until the last thread has stopped counting. */
+static double add_up(const struct options *o, struct thread *threads, struct stats *total)
 {
 	uint64_t from_ns = atomic_load(&shared.start_ns) + o->load.warmup_ns, end_ns = from_ns;
 
@@ -154,22 +155,39 @@ static double seconds(const struct options *o, const struct thread *threads)
 		if (threads[i].load.end_ns > end_ns)
 			end_ns = threads[i].load.end_ns;
 	}
+	for (unsigned i = 0; i < o->load.threads; i++) {
+		struct load *l = &threads[i].load;
+
+		if (l->n_paces > 0)
+			count_unsent(l, end_ns);
+		stats_merge(total, &l->stats);
+	}
 	return (double)(end_ns - from_ns) / 1e9;
 }
 
 static int tell(const struct options *o, const struct stats *total, double took)
 {
-	const struct account account = {.seconds = took, .cpu_us = meter_us(&o->meter)};
+	const struct account account = {.seconds = took,
+		.cpu_us = meter_us(&o->meter),
+		.in_flight_max = (uint64_t)o->load.connections * o->load.pipeline};
+	bool all_failed = stats_all_failed(total);
 
 	if (o->json)
 		stats_print_json(total, &account);
 	else
 		stats_print_table(total, &account);
+	bool is_written = fflush(stdout) == 0;
+	if (!is_written)
+		fprintf(stderr, "%s: cannot write the figures: %s\n", program_invocation_short_name,
+			strerror(errno));
+	if (all_failed)
+		fprintf(stderr, "%s: no request has succeeded: %s\n", program_invocation_short_name,
+			total->errors[0].sentence);
 	int err = o->percentiles ? stats_write_percentiles(total, o->percentiles) : 0;
 	if (err != 0)
 		fprintf(stderr, "%s: cannot write %s.*.hgrm: %s\n", program_invocation_short_name,
 			o->percentiles, strerror(-err));
-	return err != 0 || total->lost > 0 ? STATUS_FAILED : 0;
+	return err != 0 || total->lost > 0 || all_failed || !is_written ? STATUS_FAILED : 0;
 }
 
 int main(int argc, char **argv)
@@ -195,8 +213,8 @@ int main(int argc, char **argv)
 	if (workload_is(o.load.workload, WAITS))
 		shared.released_ns = calloc(o.load.keys, sizeof *shared.released_ns);
 	bool memory = threads && (shared.released_ns || !workload_is(o.load.workload, WAITS));
-	const char *why = memory ? run(&o, threads, &total) : "out of memory";
-	double took = memory ? seconds(&o, threads) : 0;
+	const char *why = memory ? run(&o, threads) : "out of memory";
+	double took = memory ? add_up(&o, threads, &total) : 0;
 	if (*why != '\0')
 		fprintf(stderr, "%s: %s\n", program_invocation_short_name, why);
 	else if (took <= 0)

@@ -116,7 +116,8 @@ static void usage(void)
 		printf("  %-14s %s [%" PRIu64 "]\n", w->name, w->about, w->keys);
 	fputs("\nhandover: from a release to the grant of a client that was waiting already.\n"
 	      "\nLOCKER_AUTH=NAME:PASSWORD in the environment: log in, at locker or Redis.\n"
-	      "\nExit status: 0; 1 could not connect, or lost connections; 2 usage.\n",
+	      "\nExit status: 0; 1 could not connect, lost connections, or no request succeeded;\n"
+	      "2 usage.\n",
 		stdout);
 }
 

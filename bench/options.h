@@ -4,8 +4,6 @@
 #include "load.h"
 #include "meter.h"
 
-enum { ADDRESSES_MAX = 64 };
-
 struct options {
 	struct load_config load;
 	const char *addresses[ADDRESSES_MAX];

@@ -63,7 +63,6 @@ struct worker {
 	char digest[48], ttl[16];
 	int epoll;
 	struct prng prng;
-	struct pace pace;
 	uint64_t now_ns, count_from_ns, end_ns, busy;
 	bool draining;
 };
@@ -136,14 +135,16 @@ static void step(struct worker *w, struct client *c)
 	uint64_t took_ns = w->now_ns - c->due_ns;
 	uint64_t drift_ms = l->config->ttl_ms / DRIFT_DIVISOR + DRIFT_MS;
 	bool most = c->yes > w->n_servers / 2;
+	bool grants = c->op == OP_LOCK && most && took_ns / 1000000 + drift_ms < l->config->ttl_ms;
 
 	atomic_fetch_add_explicit(&l->answers, 1, memory_order_relaxed);
-	if (c->due_ns >= w->count_from_ns) {
+	if (w->now_ns >= w->count_from_ns) {
 		histogram_add(&l->stats.latency[c->op], took_ns);
-		l->end_ns = w->now_ns;
+		if (w->draining)
+			stats_count_late(&l->stats, grants);
 		if (c->op == OP_RELEASE)
 			l->stats.released += most;
-		else if (most && took_ns / 1000000 + drift_ms < l->config->ttl_ms)
+		else if (grants)
 			l->stats.granted++;
 		else
 			l->stats.refused++;
@@ -287,8 +288,9 @@ static bool meet(struct worker *w)
 	uint64_t start_ns = atomic_load(&s->start_ns);
 	w->count_from_ns = start_ns + cfg->warmup_ns;
 	w->end_ns = w->count_from_ns + cfg->measure_ns;
+	w->load->n_paces = cfg->rate > 0; /* each client asks all servers */
 	if (cfg->rate > 0)
-		pace_init(&w->pace, start_ns, cfg->rate, w->load->index, cfg->threads);
+		pace_init(w->load->paces, start_ns, cfg->rate, w->load->index, cfg->threads);
 	return start_ns > 0;
 }
 
@@ -299,14 +301,14 @@ static void go_on(struct worker *w)
 
 	while (!w->draining && !list_empty(&w->resting)) {
 		struct client *c = container_of(w->resting.next, struct client, resting);
-		uint64_t due_ns = paced ? pace_due_ns(&w->pace) : w->now_ns;
+		uint64_t due_ns = paced ? pace_due_ns(w->load->paces) : w->now_ns;
 
 		if (due_ns > w->now_ns || due_ns >= w->end_ns)
 			return;
 		list_remove(&c->resting);
 		begin(w, c, due_ns);
 		if (paced)
-			pace_go_on(&w->pace);
+			pace_go_on(w->load->paces);
 	}
 }
 
@@ -315,7 +317,7 @@ static struct timespec wait_time(const struct worker *w)
 	uint64_t now_ns = meter_now_ns(), wait_ns = LOOK_AGAIN_MS * UINT64_C(1000000);
 
 	if (w->load->config->rate > 0 && !w->draining && !list_empty(&w->resting)) {
-		uint64_t due_ns = pace_due_ns(&w->pace);
+		uint64_t due_ns = pace_due_ns(w->load->paces);
 		uint64_t left_ns = due_ns > now_ns ? due_ns - now_ns : 0;
 		wait_ns = left_ns < wait_ns ? left_ns : wait_ns;
 	}
@@ -343,8 +345,6 @@ static void loop(struct worker *w)
 			w->draining = true;
 			give_up_ns = w->now_ns + DRAIN_MAX_NS;
 			l->end_ns = w->now_ns < w->end_ns ? w->now_ns : w->end_ns;
-			if (l->config->rate > 0)
-				load_count_unsent(l, &w->pace, w->count_from_ns, l->end_ns);
 		}
 		for (int i = 0; i < n; i++)
 			on_event(w, events[i].data.ptr, events[i].events);

@@ -29,7 +29,7 @@ enum verdict {
 struct answer {
 	unsigned place;
 	enum verdict verdict;
-	struct bytes word; /* of the error; to the first blank */
+	struct bytes word; /* the error; it is counted by what stands before the first blank */
 };
 
 struct codec {

@@ -24,26 +24,45 @@ static const struct {
 
 enum { QUANTILES = sizeof quantiles / sizeof *quantiles };
 
-void stats_count_error(struct stats *s, struct bytes word, uint64_t n)
+/* A server's words must not end a string of JSON, or steer a terminal. */
+static void copy_plain(char *ret, size_t bytes, struct bytes text)
 {
-	size_t len = 0;
+	size_t n = 0;
 
-	while (len < word.len && len < ERROR_WORD_BYTES - 1 && word.p[len] > ' ')
-		len++;
+	for (; n < text.len && n + 1 < bytes; n++) {
+		uint8_t c = text.p[n];
+
+		ret[n] = c >= ' ' && c < 0x7F && c != '"' && c != '\\' ? (char)c : '?';
+	}
+	ret[n] = '\0';
+}
+
+void stats_count_error(struct stats *s, struct bytes sentence, uint64_t n)
+{
+	char word[ERROR_WORD_BYTES];
+
+	copy_plain(word, sizeof word, sentence);
+	word[strcspn(word, " ")] = '\0';
 	for (unsigned i = 0; i < ERROR_WORDS_MAX; i++) {
 		struct error_count *e = &s->errors[i];
 
 		/* A server with more words than that has its others counted together. */
 		bool last = i == ERROR_WORDS_MAX - 1;
 		if (e->count == 0) {
-			(void)snprintf(e->word, sizeof e->word, "%.*s", last ? 6 : (int)len,
-				last ? "others" : (const char *)word.p);
-		} else if (!last && (strlen(e->word) != len || memcmp(e->word, word.p, len) != 0)) {
+			(void)snprintf(e->word, sizeof e->word, "%s", last ? "others" : word);
+			copy_plain(e->sentence, sizeof e->sentence, sentence);
+		} else if (!last && strcmp(e->word, word) != 0) {
 			continue;
 		}
 		e->count += n;
 		return;
 	}
+}
+
+void stats_count_late(struct stats *s, bool is_granted)
+{
+	s->late++;
+	s->late_granted += is_granted;
 }
 
 void stats_count_unanswered(struct stats *s, enum op op, uint64_t waited_ns)
@@ -61,11 +80,13 @@ void stats_merge(struct stats *into, const struct stats *from)
 	into->granted += from->granted;
 	into->refused += from->refused;
 	into->released += from->released;
+	into->late += from->late;
+	into->late_granted += from->late_granted;
 	into->unsent += from->unsent;
 	into->unanswered += from->unanswered;
 	into->lost += from->lost;
 	for (unsigned i = 0; i < ERROR_WORDS_MAX && from->errors[i].count; i++)
-		stats_count_error(into, bytes_str(from->errors[i].word), from->errors[i].count);
+		stats_count_error(into, bytes_str(from->errors[i].sentence), from->errors[i].count);
 }
 
 uint64_t stats_answers(const struct stats *s)
@@ -75,6 +96,25 @@ uint64_t stats_answers(const struct stats *s)
 	for (unsigned i = 0; i < OPS; i++)
 		n += s->latency[i].count;
 	return n - s->unsent - s->unanswered;
+}
+
+bool stats_all_failed(const struct stats *s)
+{
+	uint64_t errors = 0;
+
+	for (unsigned i = 0; i < ERROR_WORDS_MAX; i++)
+		errors += s->errors[i].count;
+	return errors > 0 && s->granted == 0 && errors >= stats_answers(s) + s->unanswered;
+}
+
+static double answers_per_s(const struct stats *s, const struct account *a)
+{
+	return (double)(stats_answers(s) - s->late) / a->seconds;
+}
+
+static double granted_per_s(const struct stats *s, const struct account *a)
+{
+	return (double)(s->granted - s->late_granted) / a->seconds;
 }
 
 /* The histograms in the order they are told; NULL behind the last. */
@@ -94,8 +134,8 @@ void stats_print_table(const struct stats *s, const struct account *a)
 	const struct histogram *h;
 	const char *name;
 
-	printf("%.0f answers/s, %.0f locks granted/s in %.1f s\n",
-		(double)stats_answers(s) / a->seconds, (double)s->granted / a->seconds, a->seconds);
+	printf("%.0f answers/s, %.0f locks granted/s in %.1f s\n", answers_per_s(s, a),
+		granted_per_s(s, a), a->seconds);
 	if (a->cpu_us >= 0)
 		printf("%.3f us of the servers' CPU time per answer\n", a->cpu_us);
 	printf("\n%-12s %10s %9s", "us", "count", "mean");
@@ -114,9 +154,17 @@ void stats_print_table(const struct stats *s, const struct account *a)
 	if (s->refused)
 		printf("refused or absent: %" PRIu64 "\n", s->refused);
 	if (s->unsent)
-		printf("due and never sent, the servers being behind: %" PRIu64 "\n", s->unsent);
-	for (unsigned i = 0; i < ERROR_WORDS_MAX && s->errors[i].count; i++)
-		printf("error %s: %" PRIu64 "\n", s->errors[i].word, s->errors[i].count);
+		printf("due and never sent, the servers being behind: %" PRIu64 "\n"
+		       "  %" PRIu64
+		       " can be in flight: if the servers are far, not busy, raise --pipeline\n",
+			s->unsent, a->in_flight_max);
+	for (unsigned i = 0; i < ERROR_WORDS_MAX && s->errors[i].count; i++) {
+		const struct error_count *e = &s->errors[i];
+
+		printf("error %s: %" PRIu64 "\n", e->word, e->count);
+		if (strcmp(e->sentence, e->word) != 0)
+			printf("  %s\n", e->sentence);
+	}
 	if (s->lost)
 		printf("connections lost: %" PRIu64 "\n", s->lost);
 }
@@ -130,8 +178,8 @@ void stats_print_json(const struct stats *s, const struct account *a)
 	       ",\"answers_per_s\":%.1f,\"granted\":%" PRIu64
 	       ",\"granted_per_s\":%.1f,\"refused\":%" PRIu64 ",\"released\":%" PRIu64
 	       ",\"unsent\":%" PRIu64 ",\"lost_connections\":%" PRIu64,
-		a->seconds, stats_answers(s), (double)stats_answers(s) / a->seconds, s->granted,
-		(double)s->granted / a->seconds, s->refused, s->released, s->unsent, s->lost);
+		a->seconds, stats_answers(s), answers_per_s(s, a), s->granted, granted_per_s(s, a),
+		s->refused, s->released, s->unsent, s->lost);
 	if (a->cpu_us >= 0)
 		printf(",\"server_cpu_us\":%.4f", a->cpu_us);
 	printf(",\"latency_us\":{");

@@ -69,6 +69,7 @@ foreach t : [
     ['service', 360, true],
     ['names', 360, true],
     ['bench', 360, true],
+    ['bench_faults', 360, true],
     ['examples', 360, true],
     ['embedded', 360, true],
     ['upgrade_check', 600, true],
