@@ -113,10 +113,13 @@ def generate(contender, nodes, core, workload, *words):
     return json.loads(done.stdout)
 
 
+def lease_ms(contender: Contender) -> int:
+    return SET_TTL_MS if contender.group == "one" else TTL_MS
+
+
 def measure(contender, nodes, core, seconds, *words):
-    ttl_ms = SET_TTL_MS if contender.group == "one" else TTL_MS
     result = generate(contender, nodes, core, contender.workload, "--seconds", seconds,
-                      "--warmup", 1, "--ttl", ttl_ms, *words)
+                      "--warmup", 1, "--ttl", lease_ms(contender), *words)
     latency = result["latency_us"].get("lock") or result["latency_us"]["set"]
     return Figures(result["granted_per_s"], result["server_cpu_us"] * contender.answers,
                    latency["p50"], latency["p99"], latency["p99.9"],
@@ -127,7 +130,7 @@ def measure(contender, nodes, core, seconds, *words):
 def warm_up(contender, nodes, core):
     """Returns how many operations a second it does unpipelined, in the last second of it."""
     return generate(contender, nodes, core, contender.workload, "--warmup", contender.warm,
-                    "--seconds", 1)["granted_per_s"]
+                    "--seconds", 1, "--ttl", lease_ms(contender))["granted_per_s"]
 
 
 def bytes_per_lease(contender, nodes, core, leases):

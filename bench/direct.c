@@ -30,15 +30,15 @@ static ssize_t hear(int fd, struct tls *tls, uint8_t *ret, size_t bytes)
 	return got < 0 ? -errno : got;
 }
 
-static bool ask(int fd, struct tls *tls, uint8_t *reply, struct resp_value *info)
+static bool ask(
+	int fd, struct tls *tls, struct bytes command, uint8_t *reply, struct resp_value *info)
 {
-	static const char command[] = "SHARDINFO\r\n";
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 	enum resp_status status = RESP_MORE;
 	size_t len = 0, n_nodes, used;
 
-	if ((tls ? tls_write(tls, command, strlen(command))
-		 : send(fd, command, strlen(command), MSG_NOSIGNAL)) < 0)
+	if ((tls ? tls_write(tls, command.p, command.len)
+		 : send(fd, command.p, command.len, MSG_NOSIGNAL)) < 0)
 		return false;
 	while (status == RESP_MORE && poll(&p, 1, PATIENCE_MS) == 1) {
 		ssize_t got = hear(fd, tls, reply + len, REPLY_BYTES - len);
@@ -51,6 +51,22 @@ static bool ask(int fd, struct tls *tls, uint8_t *reply, struct resp_value *info
 		status = resp_reply_parse(reply, len, info, REPLY_NODES, &n_nodes, &used);
 	}
 	return status == RESP_OK;
+}
+
+/* False: the server has not answered. An error in @info may be that of the login. */
+static bool ask_for_threads(
+	const char *auth, int fd, struct tls *tls, uint8_t *reply, struct resp_value *info)
+{
+	if (auth) {
+		struct buf login = {0};
+		bool has_answer = resp_login(&login, auth) &&
+				  ask(fd, tls, bytes_of(login.data, login.len), reply, info);
+
+		buf_fini(&login);
+		if (!has_answer || info->type == RESP_ERR)
+			return has_answer;
+	}
+	return ask(fd, tls, bytes_str("SHARDINFO\r\n"), reply, info);
 }
 
 static bool take(struct load_config *cfg, struct resp_value *info)
@@ -93,13 +109,20 @@ bool direct_find(struct load_config *cfg, char *why, size_t why_bytes)
 	struct tls *tls =
 		fd >= 0 && rules ? secure_dial(rules, fd, cfg->addresses[0], why, why_bytes) : NULL;
 	bool reached = fd >= 0 && (tls || !cfg->tls);
-	bool found = reached && ask(fd, tls, reply, info) && take(cfg, info);
+	bool has_answer = reached && ask_for_threads(cfg->auth, fd, tls, reply, info);
+	bool found = has_answer && take(cfg, info);
 
 	tls_free(tls);
 	tls_context_unref(rules);
 	if (fd >= 0)
 		(void)close(fd);
-	if (reached && !found)
+	if (reached && !has_answer)
+		(void)snprintf(why, why_bytes, "%s does not tell of its threads: no answer",
+			cfg->addresses[0]);
+	else if (has_answer && info->type == RESP_ERR)
+		(void)snprintf(why, why_bytes, "%s does not tell of its threads: %.*s",
+			cfg->addresses[0], (int)info->str.len, (const char *)info->str.p);
+	else if (has_answer && !found)
 		(void)snprintf(why, why_bytes,
 			"%s has no ports for its threads: start it with --%sshard-ports PORT",
 			cfg->addresses[0], cfg->tls ? "tls-" : "");
@@ -108,10 +131,13 @@ bool direct_find(struct load_config *cfg, char *why, size_t why_bytes)
 
 bool direct_serves(const struct load_config *cfg, unsigned conn, uint64_t key)
 {
-	uint8_t text[KEY_MAX_BYTES] = {KEY_FIRST};
+	uint8_t text[KEY_MAX_BYTES];
+	size_t at = strlen(cfg->prefix);
 
-	put_digits(text + 1, cfg->key_bytes - 1, key);
-	return hash_slot(hash_bytes(bytes_of(text, cfg->key_bytes)), cfg->slots) %
+	memcpy(text, cfg->prefix, at);
+	text[at] = KEY_FIRST;
+	put_digits(text + at + 1, cfg->key_bytes - 1, key);
+	return hash_slot(hash_bytes(bytes_of(text, at + cfg->key_bytes)), cfg->slots) %
 		       cfg->n_addresses ==
 	       conn % cfg->n_addresses;
 }

@@ -15,9 +15,10 @@ struct load_config {
 	uint16_t slots; /* the addresses are those of one server's threads, which share these
 			 * out: see direct.h; 0: any takes any key */
 	bool tls;
-	const char *cacert;   /* whose certificates are good; NULL: those of the machine's CAs */
-	const char *auth;     /* LOCKER_AUTH; NULL: do not log in */
-	unsigned connections; /* of all threads */
+	const char *cacert;     /* whose certificates are good; NULL: those of the machine's CAs */
+	const char *cert, *key; /* of this client; NULL: none */
+	const char *auth;       /* LOCKER_AUTH; NULL: do not log in */
+	unsigned connections;   /* of all threads */
 	unsigned threads;
 	unsigned pipeline;
 	const struct workload *workload;
@@ -25,6 +26,7 @@ struct load_config {
 	double zipf;   /* 0: uniform */
 	uint64_t rate; /* flows a second of all threads, at fixed times; 0: as fast as answers come
 			*/
+	const char *prefix; /* of each key, before its @key_bytes */
 	uint32_t key_bytes;
 	uint32_t value_bytes;
 	uint32_t ttl_ms;

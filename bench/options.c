@@ -26,6 +26,8 @@ enum {
 	OPT_DIRECT,
 	OPT_TLS,
 	OPT_CACERT,
+	OPT_CERT,
+	OPT_CERT_KEY,
 	OPT_WORKLOAD,
 	OPT_CONNECTIONS,
 	OPT_PIPELINE,
@@ -33,6 +35,7 @@ enum {
 	OPT_RATE,
 	OPT_KEYS,
 	OPT_ZIPF,
+	OPT_PREFIX,
 	OPT_KEY_BYTES,
 	OPT_VALUE_BYTES,
 	OPT_TTL,
@@ -52,6 +55,8 @@ static const struct option long_options[] = {
 	{"direct", no_argument, NULL, OPT_DIRECT},
 	{"tls", no_argument, NULL, OPT_TLS},
 	{"cacert", required_argument, NULL, OPT_CACERT},
+	{"cert", required_argument, NULL, OPT_CERT},
+	{"key", required_argument, NULL, OPT_CERT_KEY},
 	{"workload", required_argument, NULL, OPT_WORKLOAD},
 	{"connections", required_argument, NULL, OPT_CONNECTIONS},
 	{"pipeline", required_argument, NULL, OPT_PIPELINE},
@@ -59,6 +64,7 @@ static const struct option long_options[] = {
 	{"rate", required_argument, NULL, OPT_RATE},
 	{"keys", required_argument, NULL, OPT_KEYS},
 	{"zipf", required_argument, NULL, OPT_ZIPF},
+	{"prefix", required_argument, NULL, OPT_PREFIX},
 	{"key-bytes", required_argument, NULL, OPT_KEY_BYTES},
 	{"value-bytes", required_argument, NULL, OPT_VALUE_BYTES},
 	{"ttl", required_argument, NULL, OPT_TTL},
@@ -79,7 +85,8 @@ static void usage(void)
 	printf("usage: %s [OPTION]...\n\n", program_invocation_short_name);
 	fputs("Puts a load on lock servers and tells how fast they answer. Ctrl-C ends it early, "
 	      "with\n"
-	      "the figures so far.\n\n"
+	      "the figures so far. Its locks are real and stay for --ttl: they count against\n"
+	      "--max-leases and --max-memory, and can shut out other clients of the servers.\n\n"
 	      "  --node LIST         HOST:PORT,... connections are spread over them\n"
 	      "                      [" DEFAULT_NODES "]\n"
 	      "  --direct            ask each thread of the first of them, by a port of its own "
@@ -88,6 +95,8 @@ static void usage(void)
 	      "  --tls               speak TLS with servers that a CA of this machine vouches for\n"
 	      "  --cacert FILE       the same, with a CA in this file; either way each\n"
 	      "                      connection has its own handshake, before the warm-up\n"
+	      "  --cert FILE, --key FILE\n"
+	      "                      the certificate of this client and its key, for TLS\n"
 	      "  --workload NAME     one of those below; what follows a lock is sent once it is "
 	      "granted\n"
 	      "  --connections N     [50]\n"
@@ -98,7 +107,9 @@ static void usage(void)
 	      "                      then [as fast as answers come]\n"
 	      "  --keys N            how many different ones [in brackets below]\n"
 	      "  --zipf THETA        the first keys more often, by 1/rank^THETA [all alike]\n"
-	      "  --key-bytes N       [16]\n"
+	      "  --key-bytes N       a k and digits, as in k000000000618267 [16]\n"
+	      "  --prefix TEXT       stands before these bytes, for a user with rights to some "
+	      "keys\n"
 	      "  --value-bytes N     [16]\n"
 	      "  --ttl MS            [30000]\n"
 	      "  --wait MS           how long LOCK ... WAIT does [10000]\n"
@@ -116,6 +127,8 @@ static void usage(void)
 		printf("  %-14s %s [%" PRIu64 "]\n", w->name, w->about, w->keys);
 	fputs("\nhandover: from a release to the grant of a client that was waiting already.\n"
 	      "\nLOCKER_AUTH=NAME:PASSWORD in the environment: log in, at locker or Redis.\n"
+	      "LOCKER_CACERT=FILE stands for --cacert. LOCKER_NODES is not read: name the "
+	      "servers.\n"
 	      "\nExit status: 0; 1 could not connect, lost connections, or no request succeeded;\n"
 	      "2 usage.\n",
 		stdout);
@@ -171,6 +184,16 @@ static bool parse_seconds(const char *text, uint64_t *ret_ns)
 	return true;
 }
 
+/* The codec marks the places of key and value with control characters. */
+static bool is_prefix(const char *text)
+{
+	for (const char *c = text; *c != '\0'; c++) {
+		if ((unsigned char)*c < ' ')
+			return false;
+	}
+	return true;
+}
+
 static bool parse_nodes(char *list, struct options *o)
 {
 	char *save;
@@ -210,6 +233,16 @@ static bool set_option(struct options *o, int option, char *value)
 		l->cacert = value;
 		l->tls = true;
 		return *value != '\0';
+	case OPT_CERT:
+		l->cert = value;
+		l->tls = true;
+		return *value != '\0';
+	case OPT_CERT_KEY:
+		l->key = value;
+		return *value != '\0';
+	case OPT_PREFIX:
+		l->prefix = value;
+		return is_prefix(value);
 	case OPT_TLS:
 		l->tls = true;
 		return true;
@@ -255,19 +288,52 @@ static bool set_option(struct options *o, int option, char *value)
 	}
 }
 
-/* What goes together; 0 or -1, and said so. */
+/* The three check functions return 0, or -1 when they have said what does not go together. */
+static int check_keys(struct load_config *l)
+{
+	uint64_t most = 1;
+	char keys[24];
+
+	if (l->keys == 0)
+		l->keys = l->workload->keys;
+	for (uint32_t i = 1; i < l->key_bytes && most <= UINT64_MAX / 10; i++)
+		most *= 10;
+	(void)snprintf(keys, sizeof keys, "%" PRIu64, l->keys);
+	if (l->keys > most / 2)
+		return complain("--keys", keys, "more than --key-bytes can tell apart");
+	if (strlen(l->prefix) + l->key_bytes > KEY_MAX_BYTES)
+		return complain(
+			"--prefix", l->prefix, "with --key-bytes it is longer than a key may be");
+	if (*l->prefix != '\0' && (!l->workload->codec || !l->workload->codec->find_threads))
+		return complain("--workload", l->workload->name, "takes no --prefix");
+	return 0;
+}
+
+static int check_tls(struct load_config *l)
+{
+	const char *variable = getenv("LOCKER_CACERT");
+
+	/* Else the password of LOCKER_AUTH would go in clear where the program `locker` hides it.
+	 */
+	if (!l->cacert && variable && *variable != '\0') {
+		l->cacert = variable;
+		l->tls = true;
+	}
+	if (!l->cert != !l->key)
+		return complain(l->cert ? "--cert" : "--key", l->cert ? l->cert : l->key,
+			"--cert and --key go together, and name files");
+	if (l->tls && !l->workload->codec)
+		return complain("--workload", l->workload->name, "speaks no TLS here");
+	return 0;
+}
+
 static int check(struct options *o)
 {
 	struct load_config *l = &o->load;
 	const struct workload *w = l->workload;
-	uint64_t most = 1;
 
-	if (l->keys == 0)
-		l->keys = w->keys;
-	for (uint32_t i = 1; i < l->key_bytes && most <= UINT64_MAX / 10; i++)
-		most *= 10;
-	if (l->keys > most / 2)
-		return complain("--keys", "", "more than --key-bytes can tell apart");
+	if (check_keys(l) < 0 || check_tls(l) < 0)
+		return -1;
 	if (workload_is(w, WAITS) && l->pipeline > 1)
 		return complain("--workload", w->name,
 			"a connection that waits holds up what is behind it, so --pipeline is 1");
@@ -277,8 +343,6 @@ static int check(struct options *o)
 		return complain("--workload", w->name, "takes none of --rate, --zipf, --direct");
 	if (o->direct && (!w->codec || !w->codec->find_threads))
 		return complain("--workload", w->name, "is not for --direct");
-	if (l->tls && !w->codec)
-		return complain("--workload", w->name, "speaks no TLS here");
 	if (o->direct && (l->zipf > 0 || l->keys < DIRECT_KEYS_MIN))
 		return complain("--direct", "",
 			"each thread needs keys of its own: 4096 --keys at least, and no --zipf");
@@ -310,6 +374,7 @@ int options_parse(struct options *o, int argc, char **argv)
 				      .threads = 1,
 				      .pipeline = 1,
 				      .workload = workloads,
+				      .prefix = "",
 				      .key_bytes = 16,
 				      .value_bytes = 16,
 				      .ttl_ms = 30000,

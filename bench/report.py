@@ -14,7 +14,7 @@ import rivals
 import servers
 import tails
 
-Result = collections.namedtuple("Result", "taking_part remarks loads figures memory percentiles duels tails")
+Result = collections.namedtuple("Result", "taking_part remarks peaks loads figures memory percentiles duels tails")
 
 OPERATION = {"one": "SET key value NX PX", "three": "lock and release"}
 HEADINGS = {
@@ -83,7 +83,8 @@ def table(result, group, kind, values, heading):
             if c.group != group or (c.twin_of and kind == "rate"):
                 continue
             if not rounds:
-                lines.append(f"| {value} | {c.title} | | | | | | cannot do that many |")
+                lines.append(f"| {value} | {c.title} | | | | | | not run: it did {result.peaks[c.name]:,.0f} "
+                             "a second in the probe |")
                 continue
             cells = [middle(rounds, "cpu_us", 2), middle(rounds, "rate", 0),
                      *(middle(rounds, field, 0) for field in ("p50", "p99", "p999"))]

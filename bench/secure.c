@@ -8,7 +8,7 @@ enum { PATIENCE_MS = 10000, HOST_BYTES = 256 };
 
 struct tls_context *secure_new(const struct load_config *cfg, char *why, size_t why_bytes)
 {
-	const struct tls_client files = {.cacert = cfg->cacert};
+	const struct tls_client files = {.cacert = cfg->cacert, .cert = cfg->cert, .key = cfg->key};
 	char text[TLS_WHY_BYTES];
 	struct tls_context *c = tls_client_new(&files, text);
 

@@ -53,6 +53,8 @@ def _build(reconfigure: bool) -> None:
 def prepare(*groups):
     """Install packages, and build as packages are built unless LOCKER_BUILD names a build. What cannot
     be had of @groups is missed by those who need it."""
+    for name in "LOCKER_AUTH", "LOCKER_CACERT":  # they are meant for the user's own cluster
+        os.environ.pop(name, None)
     install = ROOT / "tools/install_deps"
     subprocess.run([install, "build"], check=True)
     if groups:

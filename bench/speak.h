@@ -53,6 +53,9 @@ void load_ready(struct conn *c);
 void load_answered(struct conn *c, const struct answer *a);
 
 extern const struct codec codec_resp;
+/* Appends AUTH to @out. @auth: USER:PASSWORD, or a PASSWORD alone, as the program `locker` reads
+ * it. */
+bool resp_login(struct buf *out, const char *auth);
 
 /* Write @n at the end of @len bytes, zeros before it. */
 static inline void put_digits(uint8_t *p, uint32_t len, uint64_t n)

@@ -55,8 +55,7 @@ static void resp_free(void *shared)
 	free(r);
 }
 
-/* @auth: USER:PASSWORD, or a PASSWORD alone; as the program `locker` reads it. */
-static bool login_init(struct buf *login, const char *auth)
+bool resp_login(struct buf *out, const char *auth)
 {
 	const char *colon = strchr(auth, ':');
 	struct bytes argv[] = {bytes_str("AUTH"), bytes_str("default"), bytes_str(auth)};
@@ -65,7 +64,7 @@ static bool login_init(struct buf *login, const char *auth)
 		argv[1] = bytes_of(auth, (size_t)(colon - auth));
 		argv[2] = bytes_str(colon + 1);
 	}
-	return resp_command(login, 3, argv) == 0;
+	return resp_command(out, 3, argv) == 0;
 }
 
 static void *resp_new(const struct load_config *cfg)
@@ -73,13 +72,16 @@ static void *resp_new(const struct load_config *cfg)
 	uint8_t key[KEY_MAX_BYTES], value[VALUE_MAX_BYTES];
 	char ttl[16], wait[16];
 	struct resp_shared *r = calloc(1, sizeof *r);
-	struct bytes k = bytes_of(key, cfg->key_bytes), v = bytes_of(value, cfg->value_bytes);
+	size_t prefix_bytes = strlen(cfg->prefix);
+	struct bytes k = bytes_of(key, prefix_bytes + cfg->key_bytes),
+		     v = bytes_of(value, cfg->value_bytes);
 
 	if (!r)
 		return NULL;
 	r->key_bytes = cfg->key_bytes - 1;
 	r->value_bytes = cfg->value_bytes;
 	memset(key, KEY_MARK, sizeof key);
+	memcpy(key, cfg->prefix, prefix_bytes);
 	memset(value, VALUE_MARK, sizeof value);
 	(void)snprintf(ttl, sizeof ttl, "%" PRIu32, cfg->ttl_ms);
 	(void)snprintf(wait, sizeof wait, "%" PRIu32, cfg->wait_ms);
@@ -104,7 +106,7 @@ static void *resp_new(const struct load_config *cfg)
 			return NULL;
 		}
 	}
-	if (cfg->auth && !login_init(&r->login, cfg->auth)) {
+	if (cfg->auth && !resp_login(&r->login, cfg->auth)) {
 		resp_free(r);
 		return NULL;
 	}

@@ -117,7 +117,7 @@ class Bench(unittest.TestCase):
                     for shard in client.cmd("STATS")[b"shards"]]
 
         with Cluster(1, threads=2, shard_ports=True) as cluster:
-            line = [LOCKER_BENCH, "--node", cluster[1].address, "--json", "--direct",
+            line = [LOCKER_BENCH, "--node", cluster[1].address, "--json", "--direct", "--prefix", "load:",
                     *map(str, SHORT)]
             with cluster[1].client(resp3=True) as client:
                 before = shards(client)
@@ -138,6 +138,10 @@ class Bench(unittest.TestCase):
                 (["--workload", "waltz"], 2, "--workload does not take 'waltz'"),
                 (["--workload", "wait", "--pipeline", 2], 2, "--pipeline is 1"),
                 (["--workload", "read", "--ttl", 10], 2, "give a longer --ttl"),
+                (["--key-bytes", 8], 2, "--keys '1000000000': more than"),
+                (["--key-bytes", 510, "--prefix", "abc"], 2, "longer than a key may be"),
+                (["--prefix", "a\x01"], 2, "--prefix does not take"),
+                (["--key", 100], 2, "--cert and --key go together"),
                 (["--direct", "--keys", 10], 2, "each thread needs keys"),
                 (["--direct"], 1, "start it with --shard-ports"),
                 (["--node", "127.0.0.1:1"], 1, "127.0.0.1:1: Connection refused")):
@@ -163,6 +167,22 @@ class Login(unittest.TestCase):
                 self.assertEqual(done.returncode, status, done.stderr)
             self.assertIn("WRONGPASS", done.stderr)
             cluster.close()
+
+    def test_a_user_with_some_keys_asks_each_thread(self) -> None:
+        with tempfile.NamedTemporaryFile("w", suffix=".acl") as users:
+            digest = hashlib.sha256(b"pw").hexdigest()
+            users.write(f"user default on nopass +@watch\nuser load on #{digest} ~load:* +@all\n")
+            users.flush()
+            with Cluster(1, acl_file=users.name, threads=2, shard_ports=True) as cluster:
+                def bench(auth: str, *words: str) -> "subprocess.CompletedProcess[str]":
+                    return subprocess.run([LOCKER_BENCH, "--node", cluster[1].address, "--json", "--direct",
+                                           *map(str, SHORT), *words], env={**os.environ, "LOCKER_AUTH": auth},
+                                          capture_output=True, text=True, timeout=60, check=False)
+
+                self.assertIn("does not tell of its threads: WRONGPASS", bench("load:wrong").stderr)
+                self.assertIn("no request has succeeded: NOPERM", bench("load:pw").stderr)
+                done = bench("load:pw", "--prefix", "load:")
+                self.assertEqual((done.returncode, json.loads(done.stdout)["errors"]), (0, {}), done.stderr)
 
 
 @unittest.skipUnless({0, 1} <= os.sched_getaffinity(0), "needs processors 0 and 1")

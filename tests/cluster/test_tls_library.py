@@ -189,6 +189,18 @@ class Bench(Tls):
         self.assertIn("no CA that is trusted here signed it", done.stderr)
         cluster.close()
 
+    def test_load_with_a_certificate(self) -> None:
+        """The CA comes from the environment. Danger: the password beside it goes in clear."""
+        folder = os.path.dirname(self.cacert)
+        subprocess.run([CERTS, folder, "--client", "load"], check=True, capture_output=True)
+        cluster = self.cluster(1, tls_clients="require", tls_cacert=self.cacert)
+        line = [LOCKER_BENCH, "--node", cluster[1].tls_address, "--warmup", "0", "--seconds", "0.1"]
+        for words, status in ([], 1), (["--cert", f"{folder}/load.crt", "--key", f"{folder}/load.key"], 0):
+            done = subprocess.run([*line, *words], env={**os.environ, "LOCKER_CACERT": self.cacert},
+                                  capture_output=True, text=True, timeout=60, check=False)
+            self.assertEqual(done.returncode, status, done.stderr)
+        cluster.close()
+
 
 class Storm(Tls):
     def test_all_get_through_when_all_come_at_once(self):
