@@ -87,8 +87,17 @@ static void fatal(void *arg, const char *reason)
 static void replaced(void *arg, const char *reason)
 {
 	struct node *n = arg;
-	if (n->has_file && replaced_mark(&n->file))
+	if (n->has_file && replaced_mark(&n->file)) {
 		fatal(n, reason);
+		return;
+	}
+	if (!n->is_replaced)
+		log_error(
+			"%s. This node can leave no mark of that in a state directory, so it "
+			"stays, "
+			"refused. End it, and do not let it restart: a lock could get two holders",
+			reason);
+	n->is_replaced = true;
 }
 
 static void outdated(void *arg, const char *reason)

@@ -254,7 +254,8 @@ void durable_good_order(struct node *n, uint32_t left_ms)
 		s.clean = s.clean && n->threads[i].held_nothing;
 		top_n = n->threads[i].top_n > top_n ? n->threads[i].top_n : top_n;
 	}
-	if (!n->has_file || n->failed_running || top_n == 0)
+	/* A replaced node knows nothing of the votes of its successor. */
+	if (!n->has_file || n->failed_running || n->is_replaced || top_n == 0)
 		return;
 	s.left_ms = !s.clean && left_ms != 0 && may_note_leases(top_n) ? left_ms : 0;
 	bool noted = s.clean || s.left_ms != 0;

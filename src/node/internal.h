@@ -230,6 +230,7 @@ struct node {
 	unsigned drained;
 	uint64_t drain_until; /* mclk */
 	bool done, failed_running;
+	bool is_replaced;   /* another process has run under its id, and this one has no mark */
 	char why[320];      /* it could not go on */
 	_Atomic bool ready; /* locker_node_ready() */
 	_Atomic struct health health;

@@ -76,25 +76,41 @@ class Identity(TestCase):
     def test_replaced_master_of_a_first_boot_stays_out(self) -> None:
         self.assert_replaced_master_stays_out(first_boot=True)
 
+    def test_replaced_master_without_a_mark_notes_no_stop(self) -> None:
+        """Danger: its next start votes at once, and grants what its successor has granted."""
+        with Cluster(3) as cluster:
+            old = cluster[2]
+            os.mkdir(os.path.join(old.state_dir, "node-2.state.replaced"))  # no file can be made there
+            self.replace(cluster, old)
+            eventually(lambda: "End it, and do not let it restart" in old.log(), "it is told")
+            self.assertEqual(old.terminate(), 0)
+            self.assertNotIn("the next start", old.log())
+
+    def replace(self, cluster: Cluster, old: Node) -> None:
+        """Another process runs under the id of @old, which stands still meanwhile."""
+        successor = Node(cluster, old.id)
+        old.pause()
+        os.rename(old.state_dir, old.state_dir + ".aside")
+        old.state_dir += ".aside"
+        link_up = f"peer {old.id}: link 0 of 1 up"
+        links = cluster[1].log().count(link_up)
+        successor.log_path += ".successor"
+        successor.state_dir += ".successor"
+        successor.start(new_cluster=False, peer_advertise=old.peer_address)
+        try:
+            eventually(lambda: cluster[1].log().count(link_up) > links, "it gets in", 20)
+        finally:
+            successor.kill()
+            old.resume()
+
     def assert_replaced_master_stays_out(self, first_boot: bool) -> None:
         with Cluster(3) as cluster:
-            old, successor = cluster[2], Node(cluster, 2)
+            old = cluster[2]
             if not first_boot:
                 old.terminate()
                 old.start()
                 cluster.wait_active()
-            old.pause()
-            os.rename(old.state_dir, old.state_dir + ".aside")
-            old.state_dir += ".aside"
-            links = cluster[1].log().count("peer 2: link 0 of 1 up")
-            successor.log_path += ".successor"
-            successor.state_dir += ".successor"
-            successor.start(new_cluster=False, peer_advertise=old.peer_address)
-            try:
-                eventually(lambda: cluster[1].log().count("peer 2: link 0 of 1 up") > links, "it gets in", 20)
-            finally:
-                successor.kill()
-                old.resume()
+            self.replace(cluster, old)
             self.assertEqual(old.wait_exit(), 1)
             self.assertIn("stopping: another process has run as node 2", old.log())
             old.spawn()  # as a service manager does
