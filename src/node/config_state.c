@@ -49,8 +49,8 @@ int config_fits_empty_file(const struct config *c, const char *path, char *why, 
 		return 0;
 	(void)snprintf(why, why_bytes,
 		"%s is empty: it was emptied, or the machine lost power at the very first start. "
-		"Remove it. If this cluster has never granted a lock, start again; if it has, "
-		"start without --new-cluster, so that the node asks the others before it votes",
+		"Remove it. If this cluster has never granted a lock, start again; if it "
+		"has, " STATE_LOST_ADVICE,
 		path);
 	return -EINVAL;
 }

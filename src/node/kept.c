@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "engine/engine.h"
@@ -31,8 +32,12 @@ bool kept_save(const struct node *n, uint64_t *ret_entries)
 	if (leases >= SAID_LEASES)
 		log_info("saving %llu leases for the next start", (unsigned long long)leases);
 	struct stat state;
-	mode_t mode = fstat(n->file.fd, &state) == 0 ? state.st_mode & 0777 : 0600;
+	bool knows_state = fstat(n->file.fd, &state) == 0;
+	mode_t mode = knows_state ? state.st_mode & 0777 : 0600;
 	int r = lease_file_create(&file, n->file.dir_fd, n->self.node, n->self.inc, mode);
+	/* Root may run the node once by hand; the service has to read the file then. */
+	if (r == 0 && knows_state)
+		(void)!fchown(file.fd, state.st_uid, state.st_gid);
 	if (r == 0) {
 		for (unsigned i = 0; i < n->cfg.threads; i++)
 			engine_save(n->threads[i].engine, lease_file_add, &file);
@@ -60,13 +65,31 @@ void kept_log_unusable(const struct node *n, int error)
 			error == -EBADMSG ? "it is damaged" : strerror(-error));
 }
 
+static void log_unmatched(const struct node *n)
+{
+	if (n->self.first_boot)
+		log_warn("%s/node-%u.leases shows that this node has run before, yet --new-cluster "
+			 "lets it vote at once: if those leases last, stop it now, or their keys "
+			 "are granted twice",
+			n->cfg.state_dir, n->self.node);
+	else
+		log_warn("%s/node-%u.leases cannot be used: the state file does not tell of the "
+			 "stop "
+			 "that saved it; this node starts without the leases that it held",
+			n->cfg.state_dir, n->self.node);
+}
+
 void kept_find(struct node *n)
 {
-	if (n->left_ms == 0 || membership_role(&n->self.config, n->self.node) != ROLE_MASTER)
+	if (!n->has_file || membership_role(&n->self.config, n->self.node) != ROLE_MASTER)
 		return;
-	int r = lease_file_read(n->file.dir_fd, n->self.node, n->self.after_inc, NULL, NULL);
+	int r = n->left_ms == 0 ? -ENOENT
+				: lease_file_read(n->file.dir_fd, n->self.node, n->self.after_inc,
+					  NULL, NULL);
 	n->kept = r == 0;
-	if (r != 0 && r != -ENOENT)
+	if (r == -ENOENT && lease_file_exists(n->file.dir_fd, n->self.node))
+		log_unmatched(n);
+	else if (r != 0 && r != -ENOENT)
 		kept_log_unusable(n, r);
 }
 

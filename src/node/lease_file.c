@@ -226,6 +226,13 @@ int lease_file_read(int dir_fd, uint8_t node, uint64_t inc,
 	return error;
 }
 
+bool lease_file_exists(int dir_fd, uint8_t node)
+{
+	char name[NAME_BYTES];
+	name_of(node, "", name);
+	return faccessat(dir_fd, name, F_OK, 0) == 0;
+}
+
 void lease_file_remove(int dir_fd, uint8_t node)
 {
 	char name[NAME_BYTES];

@@ -33,4 +33,6 @@ int lease_file_finish(struct lease_file *f);
 int lease_file_read(int dir_fd, uint8_t node, uint64_t inc,
 	bool (*each)(void *arg, const struct sync_entry *held), void *arg);
 
+/* True if there is a file, of whichever life. */
+bool lease_file_exists(int dir_fd, uint8_t node);
 void lease_file_remove(int dir_fd, uint8_t node);

@@ -224,8 +224,9 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 			"%s is not there, and a cluster of this node alone has nobody to ask what "
 			"was in it. If it has never run, say --new-cluster. If nodes were added to "
 			"it since, name one that knows the present members: --join HOST:PORT. If "
-			"it was alone, wait for "
-			"its longest lease (--max-lease), then say --new-cluster",
+			"it was alone, wait for its longest lease (--max-lease), and for a minute "
+			"for "
+			"each recent crash, or tokens go back; then say --new-cluster",
 			n->file.path);
 	if (alone && c->join[0] != '\0')
 		log_warn("%s says that this node is the only master. If it may have missed a "
@@ -348,8 +349,8 @@ static int write_first_state(struct node *n, char *why, size_t why_bytes)
 	if (r != 0 && n->file_loaded)
 		return fail(r, why, why_bytes,
 			"cannot write %s: %s; make room on its disk, or let this user write it. "
-			"With another --state-dir this node has lost its memory: start it without "
-			"--new-cluster then, and never again with this file",
+			"With another --state-dir this node has lost its memory: never go back to "
+			"this file then, and " STATE_LOST_ADVICE,
 			n->file.path, strerror(-r));
 	if (r != 0)
 		state_file_undo(&n->file); /* the next start is a first one still */

@@ -204,6 +204,15 @@ static int of_another_user(const struct state_file *f, char *why, size_t why_byt
 	return -EACCES;
 }
 
+static int is_a_link(const char *path, char *why, size_t why_bytes)
+{
+	(void)snprintf(why, why_bytes,
+		"%s is a symbolic link: put the state file itself there, or name its directory "
+		"with --state-dir",
+		path);
+	return -ELOOP;
+}
+
 static int open_locked(struct state_file *f, const char *dir, char *why, size_t why_bytes)
 {
 	const char *what = "make the directory";
@@ -231,6 +240,8 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 	bool missing = f->fd < 0 && errno == ENOENT;
 	if (f->fd < 0 && errno == EACCES)
 		return of_another_user(f, why, why_bytes);
+	if (f->fd < 0 && errno == ELOOP)
+		return is_a_link(f->path, why, why_bytes);
 	if (missing) {
 		what = "make the file";
 		f->fd = make_file(f->path);
@@ -251,9 +262,11 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 failed:
 	error = errno;
 	(void)snprintf(why, why_bytes,
-		"cannot keep the state file %s: cannot %s: %s; name a directory this user may "
-		"write with --state-dir, or run without one with --ephemeral (see --help). A node "
-		"that has run before has lost its memory then: start it without --new-cluster",
+		"cannot keep the state file %s: cannot %s: %s; mend that, or name a directory this "
+		"user may write with --state-dir, or run without one with --ephemeral (see "
+		"--help). "
+		"A node that has run before has lost its memory then: never go back to this file, "
+		"and " STATE_LOST_ADVICE,
 		f->path, what, strerror(error));
 	return -error;
 }
@@ -337,9 +350,8 @@ static int load(struct state_file *f, struct state *ret, char *why, size_t why_b
 	}
 	if (f->seq == 0) {
 		(void)snprintf(why, why_bytes,
-			"%s is damaged: %s. Remove it and start without --new-cluster, so that the "
-			"node asks the others before it votes. A backup of the file is no help: it "
-			"does not know what was granted since",
+			"%s is damaged: %s. A backup is no help: it does not know what was granted "
+			"since. Remove the file and " STATE_LOST_ADVICE,
 			f->path, damage);
 		return -EBADMSG;
 	}
@@ -372,25 +384,33 @@ int state_file_open(struct state_file *f, const char *dir, uint8_t node, struct 
 
 int state_file_peek(const char *path, struct state *ret, char *why, size_t why_bytes)
 {
-	struct state_file f = {.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), .dir_fd = -1};
+	struct state_file f = {
+		.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW), .dir_fd = -1};
 	if (f.fd < 0)
-		return STATE_FRESH;
+		return errno == ELOOP ? is_a_link(path, why, why_bytes) : STATE_FRESH;
 	(void)snprintf(f.path, sizeof f.path, "%s", path);
 	int r = load(&f, ret, why, why_bytes);
 	state_file_close(&f);
 	return r;
 }
 
+/* Returns 0 if the next start will find the open file. -ENOENT: its name has gone, or leads to
+ * another file. */
+static int check_name(const struct state_file *f)
+{
+	struct stat open_file, named;
+	if (fstat(f->fd, &open_file) != 0 || fstatat(f->dir_fd, basename(f->path), &named, 0) != 0)
+		return -errno;
+	return open_file.st_nlink > 0 && open_file.st_ino == named.st_ino ? 0 : -ENOENT;
+}
+
 int state_file_write(struct state_file *f, const struct state *s)
 {
 	CHECK(state_valid(s));
 	uint8_t slot[SLOT_BYTES];
-	struct stat st;
-	/* Removed or replaced while it is in use: what is written to it nobody will find. */
-	if (fstat(f->fd, &st) != 0)
-		return -errno;
-	if (st.st_nlink == 0)
-		return -ENOENT;
+	int r = check_name(f);
+	if (r != 0)
+		return r;
 	slot_encode(slot, s, f->seq + 1);
 	ssize_t n = pwrite(f->fd, slot, sizeof slot, (off_t)f->next_slot * SLOT_DISTANCE);
 	if (n != SLOT_BYTES)
@@ -530,8 +550,7 @@ int state_check(const struct state *want, const struct state *found, const char 
 		(void)snprintf(why, why_bytes,
 			"%s belongs to node %u, this start is for node %u: correct --id or "
 			"--state-dir, or put the file of this node back in its place. Where that "
-			"is lost, remove this one and start without --new-cluster, so that the "
-			"node asks the others before it votes",
+			"is lost, remove this one and " STATE_LOST_ADVICE,
 			path, found->node, want->node);
 		return -EINVAL;
 	}

@@ -51,6 +51,13 @@ struct state_file {
 	char path[600];
 };
 
+/* Ends each sentence that tells the operator to go on without a file. */
+#define STATE_LOST_ADVICE                                                                          \
+	"start without --new-cluster, so that the node asks the others before it votes. If the "   \
+	"members were ever changed, give it a new --id, or the cluster can split: see \"The "      \
+	"state "                                                                                   \
+	"file\" in the manual"
+
 enum { STATE_FRESH = 0, STATE_LOADED = 1, STATE_EMPTIED = 2 };
 
 /* Open and lock @dir/node-<id>.state, making the directory and a file without a state where they
@@ -61,10 +68,11 @@ enum { STATE_FRESH = 0, STATE_LOADED = 1, STATE_EMPTIED = 2 };
 int state_file_open(struct state_file *f, const char *dir, uint8_t node, struct state *ret,
 	char *why, size_t why_bytes);
 /* As state_file_open(), but it only reads, also beside a node that runs. STATE_FRESH too if @path
- * cannot be opened. */
+ * cannot be opened, unless it is a symbolic link. */
 int state_file_peek(const char *path, struct state *ret, char *why, size_t why_bytes);
 /* Make @s durable: file and, the first time, directory. 0, or -errno: the slot written last
- * successfully still stands; try again. -ENOENT: the file was removed or replaced meanwhile. */
+ * successfully still stands; try again. -ENOENT: the file was removed, renamed or replaced
+ * meanwhile. */
 int state_file_write(struct state_file *f, const struct state *s);
 /* The same into both slots, one after the other: for what the node acts by, and must still know
  * when the disk damages one of them. */

@@ -112,7 +112,18 @@ class SavedLeases(TestCase):
             file.write(good)
         node.start()
         self.assertNotIn("has back what it held", node.log())
+        self.assertIn("does not tell of the stop that saved it", node.log())
         self.assertTrue(self.refused_for_a_wait(node))
+        cluster.close()
+
+    def test_a_first_boot_beside_them_warns(self) -> None:
+        cluster = self.cluster_of(1)
+        node = cluster[1]
+        self.hold(node)
+        node.terminate()
+        os.unlink(os.path.join(node.state_dir, "node-1.state"))
+        node.start(new_cluster=True)
+        self.assertIn("node-1.leases shows that this node has run before", node.log())
         cluster.close()
 
     def test_no_room_for_them(self):
@@ -318,6 +329,19 @@ class TheFile(TestCase):
         node.terminate()
         leases = os.path.join(node.state_dir, "node-1.leases")
         self.assertEqual(oct(os.stat(leases).st_mode & 0o777), oct(os.stat(state).st_mode & 0o777))
+
+    def test_they_belong_to_the_owner_of_the_state_file(self) -> None:
+        """Danger: root has run the node by hand, and the service cannot read its locks."""
+        node = self.node_with()
+        self.lock_one(node)
+        state = os.path.join(node.state_dir, "node-1.state")
+        try:
+            os.chown(state, 740, 741)
+        except OSError as error:
+            self.skipTest(f"needs root: {error}")
+        node.terminate()
+        leases = os.stat(leases_path(node))
+        self.assertEqual((leases.st_uid, leases.st_gid), (740, 741))
 
 
 if __name__ == "__main__":

@@ -97,7 +97,7 @@ class Damaged(Case):
         self.cluster[3].start()
         spans = [(0, SLOT)] + ([(SECOND_SLOT, SLOT)] if size > SECOND_SLOT else [])
         node, good = self.damage(*spans)
-        self.refused(node, state_path(node), "damaged", "without --new-cluster")
+        self.refused(node, state_path(node), "damaged", "without --new-cluster", "a new --id")
         self.others_go_on(node)
         write(state_path(node), good)
         self.welcome_again(node)
@@ -119,7 +119,7 @@ class Damaged(Case):
         """With --new-cluster, which may stay in a unit file, it would vote at once."""
         node, good = self.damage()
         write(state_path(node), b"")
-        self.refused(node, state_path(node), "is empty", "without --new-cluster")
+        self.refused(node, state_path(node), "is empty", "without --new-cluster", "a new --id")
         for new_cluster, status in ((True, 2), (False, 0)):
             check = subprocess.run([*node.command(new_cluster=new_cluster), "--check-config"], capture_output=True,
                                    text=True, timeout=60, check=False)
@@ -222,7 +222,7 @@ class Foreign(Case):
         node.kill()
         good = read(state_path(node))
         shutil.copy(state_path(donor), state_path(node))
-        self.refused(node, "belongs to node 2", "for node 3")
+        self.refused(node, "belongs to node 2", "for node 3", "a new --id")
         self.others_go_on(node)
         write(state_path(node), good)
         self.welcome_again(node)
@@ -281,7 +281,10 @@ class Foreign(Case):
         path = state_path(node)
         os.rename(path, path + ".kept")
         os.symlink(path + ".kept", path)
-        self.refused(node, path, file_stays=False)
+        self.refused(node, path, "is a symbolic link", file_stays=False)
+        check = subprocess.run([*node.command(), "--check-config"], capture_output=True, text=True, timeout=60,
+                               check=False)
+        self.assertEqual((check.returncode, "is a symbolic link" in check.stderr), (2, True))
         os.unlink(path)
         os.mkdir(path)
         self.refused(node, path, file_stays=False)
@@ -301,7 +304,10 @@ class Removed(TestCase):
         self.node = cluster[1]
         with self.node.client() as client:
             self.granted(client.cmd("LOCK", "k", "v", 60000))
-        os.unlink(state_path(self.node))
+        self.take_away(state_path(self.node))
+
+    def take_away(self, path: str) -> None:
+        os.unlink(path)
 
     def test_the_next_write_says_what_to_do(self) -> None:
         with self.node.client() as client:
@@ -312,6 +318,19 @@ class Removed(TestCase):
         self.node.terminate()
         self.assertIn(self.ADVICE, self.node.log())
         self.assertNotIn("the next start", self.node.log())
+
+
+class Renamed(Removed):
+    def take_away(self, path: str) -> None:
+        os.rename(path, path + ".aside")
+
+
+class CopiedBack(Removed):
+    """As an editor leaves it: the name leads to a copy, which the node does not write."""
+
+    def take_away(self, path: str) -> None:
+        os.rename(path, path + "~")
+        shutil.copy(path + "~", path)
 
 
 class PassedOver(TestCase):
@@ -594,7 +613,8 @@ class Disks(Case):
     def test_read_only(self):
         node = self.cluster[3]
         node.kill()
-        self.refused(node, node.state_dir, "Read-only file system", "--state-dir", "--ephemeral",
+        self.refused(node, node.state_dir, "Read-only file system; mend that", "--state-dir", "--ephemeral",
+                     "never go back", "a new --id",
                      prefix=self.mounted(node, "size=1M", 'mount -o remount,ro "$1"'))
         self.others_go_on(node)
         self.welcome_again(node)
