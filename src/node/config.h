@@ -86,6 +86,7 @@ struct config {
 	char state_dir[PATH_MAX_BYTES + 1];
 	bool embedded; /* the program has more to do than to wait for a network */
 	bool new_cluster;
+	bool own_state_dir; /* no other node uses it */
 	bool ephemeral;
 	char config_file[PATH_MAX_BYTES + 1];
 	enum log_level log_level;
@@ -128,6 +129,9 @@ int config_fits_state(const struct config *c, const struct state *found, const c
 	char *why, size_t why_bytes);
 /* The same of a file without bytes. With --new-cluster the node would vote at once. */
 int config_fits_empty_file(const struct config *c, const char *path, char *why, size_t why_bytes);
+/* The same of the files of other ids, with --own-state-dir: a node that would be alone does not
+ * start beside one of a cluster. */
+int config_fits_other_files(const struct config *c, char *why, size_t why_bytes);
 /* The same of the file that a start would find, if this user may read it. A node may be using it.
  * Where the file wins over an option, @out gets a comment.
  */

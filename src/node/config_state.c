@@ -55,6 +55,38 @@ int config_fits_empty_file(const struct config *c, const char *path, char *why, 
 	return -EINVAL;
 }
 
+static bool has_known_others(
+	const struct config *c, unsigned id, char path[CONFIG_STATE_PATH_BYTES])
+{
+	char why[256];
+	struct state found;
+	return config_has_state_file(c, id, path) &&
+	       state_file_peek(path, &found, why, sizeof why) == STATE_LOADED &&
+	       !state_was_always_alone(&found);
+}
+
+/* The package's options may come back, after a purge or with an upgrade. The programs of that
+ * machine would then take a node alone for their cluster. */
+int config_fits_other_files(const struct config *c, char *why, size_t why_bytes)
+{
+	char path[CONFIG_STATE_PATH_BYTES];
+	if (!c->own_state_dir || c->n_masters > 1 || c->join[0] != '\0' ||
+		has_known_others(c, c->id, path))
+		return 0;
+	for (unsigned id = 1; id <= NODE_ID_MAX; id++) {
+		if (!has_known_others(c, id, path))
+			continue;
+		(void)snprintf(why, why_bytes,
+			"%s is of a cluster, and node %u would grant the same locks alone: put "
+			"back "
+			"the options of node %u. If this machine has left that cluster for good, "
+			"remove that file",
+			path, c->id, id);
+		return -EINVAL;
+	}
+	return 0;
+}
+
 int config_check_state(const struct config *c, FILE *out, char *why, size_t why_bytes)
 {
 	char path[CONFIG_STATE_PATH_BYTES];
@@ -62,7 +94,8 @@ int config_check_state(const struct config *c, FILE *out, char *why, size_t why_
 	if (c->ephemeral)
 		return 0;
 	bool has_file = config_has_state_file(c, c->id, path);
-	if (replaced_check(path, why, why_bytes) != 0)
+	if (replaced_check(path, why, why_bytes) != 0 ||
+		config_fits_other_files(c, why, why_bytes) != 0)
 		return -EINVAL;
 	if (!has_file)
 		return 0;

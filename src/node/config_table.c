@@ -475,6 +475,8 @@ const struct option config_table[] = {
 		option_text, AT(state_dir), 1, PATH_MAX_BYTES, false, 0},
 	{"new-cluster", NULL, "first boot ever: create the state file, vote at once", NULL, NULL,
 		option_switch, AT(new_cluster), 0, 0, false, 0},
+	{"own-state-dir", NULL, "do not start alone beside another id's state file", NULL, NULL,
+		option_switch, AT(own_state_dir), 0, 0, false, 0},
 	{"ephemeral", NULL, "no state file, see below", NULL, NULL, option_switch, AT(ephemeral), 0,
 		0, false, 0},
 	{"config", "FILE", "lines of `name value`; flags win over it", NULL, NULL, option_text,

@@ -149,6 +149,8 @@ static int load_state(struct node *n, char *why, size_t why_bytes)
 {
 	if (n->cfg.ephemeral)
 		return STATE_FRESH;
+	if (config_fits_other_files(&n->cfg, why, why_bytes) != 0)
+		return -EINVAL;
 	struct state found;
 	int r = state_file_open(&n->file, n->cfg.state_dir, n->self.node, &found, why, why_bytes);
 	if (r < 0)

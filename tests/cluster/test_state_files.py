@@ -3,6 +3,7 @@
 a start with promises that nobody can keep. And what was there stays as it was."""
 import itertools
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -342,6 +343,26 @@ class PassedOver(TestCase):
             node.terminate()
             node.start(id=2)
             self.assertIn(f"{state_path(node)} is of another node", node.log())
+
+    def test_the_options_of_the_package_come_back_at_a_master(self) -> None:
+        """Danger: it runs alone, and grants the locks of its cluster to the programs of its machine."""
+        package = {"id": 255, "masters": None, "own_state_dir": True}
+        with Cluster(3, start=False, own_state_dir=True) as cluster:
+            first = cluster[1]
+            first.start(**package)
+            first.terminate()
+            cluster.start()
+            first.terminate()
+            said = f"{state_path(first)} is of a cluster, and node 255 would grant the same locks alone"
+            for _ in "with its own file", "without":
+                check = subprocess.run([*first.command(**package), "--check-config"], capture_output=True, text=True,
+                                       timeout=60, check=False)
+                self.assertEqual((check.returncode, said in check.stderr), (2, True))
+                first.spawn(**package)
+                self.assertEqual((first.wait_exit(), said in first.log()), (1, True))
+                pathlib.Path(state_path(first, 255)).unlink(missing_ok=True)
+            first.start(masters=None)  # the state file knows them
+            cluster.wait_active()
 
     def test_the_file_of_a_node_alone_before_a_cluster(self) -> None:
         """The package begins with such a node. The files of the other new masters are no reason to warn."""

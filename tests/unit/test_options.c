@@ -668,12 +668,13 @@ static void test_options_help_wins_and_fits(void **state)
 	assert_in_range(lines, 20, 75);
 	static const char *const names[] = {"id", "listen", "peer-listen", "cluster", "masters",
 		"slots", "threads", "pin", "spin-us", "max-lease", "max-leases", "op-timeout",
-		"state-dir", "new-cluster", "ephemeral", "config", "log-level", "version", "help",
-		"attempt-time", "drift-ppm", "max-clients", "output-limit", "input-limit", "join",
-		"peer-advertise", "replica-interval", "replica-batch", "redlock-idempotent",
-		"redis-del", "log-locks", "shard-ports", "io", "http", "acl-file", "open",
-		"tls-listen", "tls-shard-ports", "tls-cert", "tls-key", "tls-clients", "tls-cacert",
-		"tls-crl", "cluster-secret", "peer-tls", "peer-cert", "peer-key", "peer-cacert"};
+		"state-dir", "new-cluster", "own-state-dir", "ephemeral", "config", "log-level",
+		"version", "help", "attempt-time", "drift-ppm", "max-clients", "output-limit",
+		"input-limit", "join", "peer-advertise", "replica-interval", "replica-batch",
+		"redlock-idempotent", "redis-del", "log-locks", "shard-ports", "io", "http",
+		"acl-file", "open", "tls-listen", "tls-shard-ports", "tls-cert", "tls-key",
+		"tls-clients", "tls-cacert", "tls-crl", "cluster-secret", "peer-tls", "peer-cert",
+		"peer-key", "peer-cacert"};
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
 		char flag[40];
 		(void)snprintf(flag, sizeof flag, "  --%s ", names[i]);
