@@ -4,9 +4,9 @@
 usage: tools/package.d/check.py FOLDER [PART...]       FOLDER: where tools/package has put them
 
 Parts, all of them by default:
-  machine     install, lock, reload, upgrade, remove and purge, under a systemd
+  machine     install, lock, reload, upgrade, remove and purge, under a systemd; come from a unit of one's own
   machines    three machines become a cluster as the manual tells, and are upgraded one by one under a lock;
-              a fourth joins
+              a fourth joins; one loses its options
   container   the steps of tools/Containerfile; then a normal user, a root that is read-only, no io_uring
 
 Needs root and systemd-nspawn. The folders that it makes beside the packages are used again.
@@ -26,6 +26,13 @@ CONFIG = "/etc/locker/locker.conf"
 SECRET = "/etc/locker/cluster.key"
 NEXT = "packages/next"
 BRIDGE = "locker"
+OWN_UNIT = """[Service]
+ExecStart=/usr/local/bin/lockerd --config /etc/locker.conf
+DynamicUser=yes
+StateDirectory=locker
+[Install]
+WantedBy=multi-user.target
+"""
 
 
 def say(text: str) -> None:
@@ -69,8 +76,8 @@ def prepare(folder: pathlib.Path) -> pathlib.Path:
 
 # ---- one machine ----
 
-def install(machine: Machine, what: str) -> None:
-    machine.run("sh", "-c", f"apt-get install -y --no-install-recommends {what}")
+def install(machine: Machine, what: str, status: int = 0) -> str:
+    return machine.run("sh", "-c", f"apt-get install -y --no-install-recommends {what}", status=status)
 
 
 def shows(machine: Machine, name: str) -> str:
@@ -101,6 +108,23 @@ def check_upgrade(machine: Machine) -> None:
     hold(again["reply"]["token"] > token, "tokens go on from those of before")
 
 
+def check_upgrade_leaves_alone(machine: Machine) -> None:
+    again = f"--reinstall /{NEXT}/locker_*.deb"
+    before = shows(machine, "MainPID")
+    machine.run("sh", "-c", f"echo 'max-clients many' >>{CONFIG}")
+    said = install(machine, again)
+    hold("max-clients many" in said and shows(machine, "MainPID") == before,
+         "an upgrade names a wrong option, and leaves the node running")
+    machine.run("sed", "-i", "s/^max-clients many/listen 192.0.2.1:7401/", CONFIG)  # no address of this machine
+    hold("the node has not started" in install(machine, again, status=100), "an upgrade fails if the node stays down")
+    machine.run("systemctl", "stop", "locker")
+    machine.run("sed", "-i", "/^listen 192/d", CONFIG)
+    machine.run("dpkg", "--configure", "-a")
+    said = install(machine, again)
+    hold("stays stopped" in said and shows(machine, "MainPID") == "0", "an upgrade starts no stopped node")
+    machine.run("systemctl", "start", "locker")
+
+
 def check_watchdog(machine: Machine) -> None:
     folder = "/run/systemd/system/locker.service.d"
     machine.run("mkdir", "-p", folder)
@@ -112,6 +136,13 @@ def check_watchdog(machine: Machine) -> None:
     say("a node that hangs is started again")
 
 
+def install_and_purge(machine: Machine) -> str:
+    """Answers yes. With a terminal of its own, or debconf asks nobody."""
+    install(machine, "/packages/locker_*.deb")
+    return machine.run("script", "--quiet", "--return", "--command",
+                       "env DEBIAN_FRONTEND=teletype dpkg --purge locker", "/dev/null", text="yes\n")
+
+
 def check_removal(machine: Machine) -> None:
     machine.run("apt-get", "remove", "-y", "locker")
     state = "/var/lib/locker/node-255.state"
@@ -121,12 +152,33 @@ def check_removal(machine: Machine) -> None:
     machine.run("test", "-e", state)
     hold("No such" in machine.run("ls", CONFIG, SECRET, status=2),
          "a purge takes the configuration, and leaves the state where nobody can be asked")
-    install(machine, "/packages/locker_*.deb")
-    # A terminal of its own, or debconf asks nobody.
-    said = machine.run("script", "--quiet", "--return", "--command",
-                       "env DEBIAN_FRONTEND=teletype dpkg --purge locker", "/dev/null", text="yes\n")
-    hold("Remove what this node has written down" in said, "a purge asks")
+    hold("Remove what this node has written down" in install_and_purge(machine), "a purge asks")
     hold("No such" in machine.run("ls", "/var/lib/locker", status=2), "a purge takes the state where the answer is yes")
+    machine.run("mount", "--mkdir", "-t", "tmpfs", "tmpfs", "/var/lib/locker")
+    install_and_purge(machine)
+    hold(machine.run("ls", "/var/lib/locker") == "", "a purge empties a disk that is mounted there")
+
+
+def check_own_unit(machine: Machine) -> None:
+    """The unit of the first release's manual, and the way from it that today's manual tells."""
+    unit = "/etc/systemd/system/locker.service"
+    machine.run("sh", "-c", "dpkg-deb --extract /packages/locker_*.deb /tmp/x && cp /tmp/x/usr/bin/* /usr/local/bin")
+    needs = machine.run("sh", "-c", "dpkg-deb --field /packages/locker_*.deb Depends").strip()
+    machine.run("apt-get", "satisfy", "-y", "--no-install-recommends", needs)
+    machine.run("sh", "-c", f"cat >{unit}", text=OWN_UNIT)
+    machine.run("sh", "-c", "cat >/etc/locker.conf", text="id 1\nstate-dir /var/lib/locker\nnew-cluster\n")
+    machine.run("systemctl", "enable", "--now", "locker")
+    eventually(lambda: "token" in machine.run("/usr/local/bin/locker", "lock", "deploy", "alice", "1m", status=None),
+               "the node of that unit grants a lock")
+    machine.run("systemctl", "disable", "--now", "locker")
+    said = install(machine, "/packages/locker_*.deb")
+    hold("From a unit of your own" in said and shows(machine, "MainPID") == "0", "the package names an older unit")
+    machine.run("cp", "/etc/locker.conf", CONFIG)
+    machine.run("rm", unit, "/usr/local/bin/lockerd", "/usr/local/bin/locker")
+    machine.run("systemctl", "daemon-reload")
+    machine.run("systemctl", "enable", "--now", "locker")
+    machine.run("locker", "extend", "deploy", "alice", "1m")
+    say("a lock outlives the move to the package")
 
 
 def check_machine(root: pathlib.Path) -> None:
@@ -143,8 +195,14 @@ def check_machine(root: pathlib.Path) -> None:
              "it has files for as many clients as its options say")
         check_reload(machine)
         check_upgrade(machine)
+        check_upgrade_leaves_alone(machine)
         check_watchdog(machine)
         check_removal(machine)
+    finally:
+        machine.end()
+    machine = Machine.boot(root, "older", "--private-network")
+    try:
+        check_own_unit(machine)
     finally:
         machine.end()
 
@@ -169,6 +227,26 @@ def check_joiner(machine: Machine, secret: str) -> None:
     machine.run("systemctl", "unmask", "locker")
     machine.run("systemctl", "enable", "--now", "locker")
     hold("alice" in machine.run("locker", "holder", "deploy", "--quorum"), "a fourth machine joins")
+    machine.run("systemctl", "disable", "--now", "locker")
+    install(machine, f"/{NEXT}/locker_*.deb")
+    hold(shows(machine, "UnitFileState") == "disabled", "an upgrade enables no node that was retired")
+
+
+def check_lost_options(machine: Machine) -> None:
+    """Of master 1."""
+    machine.run("apt-get", "purge", "-y", "locker")
+    said = install(machine, "/packages/locker_*.deb")
+    hold("put back the options of node 1" in said, "the package does not make a master a node alone")
+    machine.run("systemctl", "start", "locker", status=1)
+
+
+def check_waiting(machine: Machine) -> None:
+    """Of a joining node without a state file, whose member is down."""
+    machine.run("sh", "-c", "rm /var/lib/locker/*")
+    machine.run("systemctl", "start", "--no-block", "locker")
+    said = install(machine, f"--reinstall /{NEXT}/locker_*.deb")
+    hold("goes on waiting" in said and shows(machine, "ActiveState") == "activating",
+         "an upgrade ends although the node waits without end")
 
 
 def check_machines(root: pathlib.Path) -> None:
@@ -201,6 +279,8 @@ def check_machines(root: pathlib.Path) -> None:
              "a lock outlives an upgrade of all three, one after the other")
         machines.append(boot_on_bridge(root, 4))
         check_joiner(machines[-1], secret)
+        check_lost_options(machines[0])
+        check_waiting(machines[-1])
     finally:
         for machine in machines:
             machine.end()
