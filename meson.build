@@ -14,6 +14,9 @@ add_project_arguments(cc.get_supported_arguments(
 if get_option('debug')
     add_project_arguments('-fno-omit-frame-pointer', language: 'c')
 endif
+if get_option('optimization') == 'g' # GCC then refuses what xxHash 0.8.3 insists on inlining
+    add_project_arguments('-DXXH_NO_INLINE_HINTS=1', language: 'c')
+endif
 if get_option('b_lto') # a request passes some fifty functions, each called from one or two places
     add_project_arguments(cc.get_supported_arguments(
         '-finline-limit=2000', '--param=inline-unit-growth=100'), language: 'c')

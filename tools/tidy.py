@@ -24,6 +24,12 @@ SLOW_SECONDS = 0.7  # a quicker file is not worth a row
 HEAD = "# tools/lint --record: these files have passed the analyzer (tools/tidy.py)"
 # The analyzer allocates all the time: huge pages and a larger cache save a tenth.
 ENV = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096"}
+# .clang-tidy is written for version 14. In later ones these object to plain C as container_of() has it, or do
+# not know that a failed assertion of cmocka ends a test.
+LATER_CHECKS = ("bugprone-assignment-in-if-condition", "bugprone-casting-through-void",
+                "bugprone-inc-dec-in-conditions", "bugprone-multi-level-implicit-pointer-conversion",
+                "clang-analyzer-core.NonNullParamChecker", "clang-analyzer-optin.core.EnumCastOutOfRange",
+                "clang-analyzer-unix.StdCLibraryFunctions", "clang-analyzer-unix.Stream")
 
 Command = dict[str, str]  # of compile_commands.json
 
@@ -84,7 +90,10 @@ class Tidy:
     def check(self, file: str, recording: bool) -> Result:
         """One file at a time: clang-tidy 14 takes va_start() of a second file for something else."""
         row = self.row_of(file) if recording or file in self.rows else None
-        less = ["--checks=-clang-analyzer-*"] if row is not None and row == self.rows.get(file) else []
+        off = ["clang-analyzer-*"] if row is not None and row == self.rows.get(file) else []
+        if not self.version.startswith("version 14."):
+            off += LATER_CHECKS
+        less = ["--checks=" + ",".join(f"-{check}" for check in off)] if off else []
         begin = time.monotonic()
         done = subprocess.run(["clang-tidy", "--quiet", "-p", str(self.database), *less, file], env=ENV,
                               check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")

@@ -636,7 +636,7 @@ class Disks(Case):
         node.kill()
         self.refused(node, node.state_dir, "Read-only file system; mend that", "--state-dir", "--ephemeral",
                      "never go back", "a new --id",
-                     prefix=self.mounted(node, "size=1M", 'mount -o remount,ro "$1"'))
+                     prefix=self.mounted(node, "size=1M", 'mount -o remount,bind,ro "$1"'))
         self.others_go_on(node)
         self.welcome_again(node)
 

@@ -121,7 +121,9 @@ class Renewals(TlsCase):
         """Danger: the operator renews a certificate of the node that is good."""
         self.start()
         self.certs.make_dated("old", *LONG_AGO)
+        pathlib.Path(self.certs("ca.ext")).write_text("basicConstraints=critical,CA:TRUE\n")
         self.certs.openssl("ca", "-batch", "-config", "dated.cnf", "-ss_cert", "ca.crt", "-selfsign", "-notext",
+                           "-extfile", "ca.ext",
                            "-startdate", LONG_AGO[0], "-enddate", LONG_AGO[1], "-out", "ended.crt")
         self.assertIn("that of its CA has expired", self.complaint(cacert="ended.crt"))
 

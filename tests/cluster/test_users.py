@@ -99,7 +99,7 @@ class OtherClients(Guarded):
             lock.release()
             client.close()
         for login in ({}, {"username": "kit", "password": "wrong"}):
-            with self.assertRaisesRegex(redis.exceptions.RedisError, "WRONGPASS|Authentication"):
+            with self.assertRaisesRegex(redis.exceptions.RedisError, "invalid username-password|Authentication"):
                 redis.Redis(host=host, port=int(port), **login).ping()
         cluster.close()
 
