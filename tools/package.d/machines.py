@@ -1,13 +1,15 @@
 """Debian in folders: made by debootstrap, run by systemd-nspawn, each with a systemd of its own. Needs root."""
 import os
 import pathlib
+import platform
 import shutil
 import subprocess
 import sys
 import time
 from typing import Callable
 
-SUITE = "bookworm"
+# The packages need the libraries of the release that has built them.
+SUITE = platform.freedesktop_os_release().get("VERSION_CODENAME", "bookworm")
 # A machine has them, an image of a container has not: adduser comes with the packages that need it.
 PROGRAMS = "systemd,systemd-sysv,dbus"
 PATIENCE_S = 120.0
