@@ -10,7 +10,7 @@
  *		.value = locker_text("me, and something nobody else says"), .ttl_ms = 10000};
  *	struct locker_node *node;
  *	struct locker_reply reply;
- *	char why[256];
+ *	char why[1024];
  *
  *	if (locker_node_new(&options, &node, why, sizeof why) != LOCKER_OK ||
  *		locker_node_start(node, why, sizeof why) != LOCKER_OK)

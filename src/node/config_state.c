@@ -49,20 +49,24 @@ int config_fits_empty_file(const struct config *c, const char *path, char *why, 
 		return 0;
 	(void)snprintf(why, why_bytes,
 		"%s is empty: it was emptied, or the machine lost power at the very first start. "
-		"Remove it. If this cluster has never granted a lock, start again; if it "
+		"If this cluster has never granted a lock, remove it. If it "
 		"has, " STATE_LOST_ADVICE,
 		path);
 	return -EINVAL;
 }
 
-static bool has_known_others(
-	const struct config *c, unsigned id, char path[CONFIG_STATE_PATH_BYTES])
+enum past { PAST_ALONE, PAST_CLUSTER, PAST_UNKNOWN };
+
+/* What the state file of @id tells. Without a file: PAST_ALONE. */
+static enum past past_of(const struct config *c, unsigned id, char path[CONFIG_STATE_PATH_BYTES])
 {
 	char why[256];
 	struct state found;
-	return config_has_state_file(c, id, path) &&
-	       state_file_peek(path, &found, why, sizeof why) == STATE_LOADED &&
-	       !state_was_always_alone(&found);
+	if (!config_has_state_file(c, id, path))
+		return PAST_ALONE;
+	if (state_file_peek(path, &found, why, sizeof why) != STATE_LOADED)
+		return PAST_UNKNOWN;
+	return state_was_always_alone(&found) ? PAST_ALONE : PAST_CLUSTER;
 }
 
 /* The package's options may come back, after a purge or with an upgrade. The programs of that
@@ -70,18 +74,20 @@ static bool has_known_others(
 int config_fits_other_files(const struct config *c, char *why, size_t why_bytes)
 {
 	char path[CONFIG_STATE_PATH_BYTES];
-	if (!c->own_state_dir || c->n_masters > 1 || c->join[0] != '\0' ||
-		has_known_others(c, c->id, path))
+	bool names_others = c->join[0] != '\0' || c->n_masters > 1 ||
+			    (c->n_masters == 1 && c->masters[0].id != c->id);
+	if (!c->own_state_dir || names_others || past_of(c, c->id, path) == PAST_CLUSTER)
 		return 0;
 	for (unsigned id = 1; id <= NODE_ID_MAX; id++) {
-		if (!has_known_others(c, id, path))
+		enum past past = past_of(c, id, path);
+		if (id == c->id || past == PAST_ALONE)
 			continue;
 		(void)snprintf(why, why_bytes,
-			"%s is of a cluster, and node %u would grant the same locks alone: put "
+			"%s %s of a cluster, and node %u would grant the same locks alone: put "
 			"back "
 			"the options of node %u. If this machine has left that cluster for good, "
 			"remove that file",
-			path, c->id, id);
+			path, past == PAST_CLUSTER ? "is" : "cannot be read. It may be", c->id, id);
 		return -EINVAL;
 	}
 	return 0;

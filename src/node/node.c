@@ -351,8 +351,8 @@ static int write_first_state(struct node *n, char *why, size_t why_bytes)
 	if (r != 0 && n->file_loaded)
 		return fail(r, why, why_bytes,
 			"cannot write %s: %s; make room on its disk, or let this user write it. "
-			"With another --state-dir this node has lost its memory: never go back to "
-			"this file then, and " STATE_LOST_ADVICE,
+			"With another --state-dir it has lost its memory, and must never go back "
+			"to this file; " STATE_LOST_ADVICE,
 			n->file.path, strerror(-r));
 	if (r != 0)
 		state_file_undo(&n->file); /* the next start is a first one still */

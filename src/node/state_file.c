@@ -262,11 +262,11 @@ static int open_locked(struct state_file *f, const char *dir, char *why, size_t 
 failed:
 	error = errno;
 	(void)snprintf(why, why_bytes,
-		"cannot keep the state file %s: cannot %s: %s; mend that, or name a directory this "
-		"user may write with --state-dir, or run without one with --ephemeral (see "
-		"--help). "
-		"A node that has run before has lost its memory then: never go back to this file, "
-		"and " STATE_LOST_ADVICE,
+		"cannot keep the state file %s: cannot %s: %s; mend that. A node that has never "
+		"run may "
+		"take another --state-dir, or --ephemeral (see --help). Any other has lost its "
+		"memory then, "
+		"and must never go back to this file; " STATE_LOST_ADVICE,
 		f->path, what, strerror(error));
 	return -error;
 }
@@ -351,7 +351,8 @@ static int load(struct state_file *f, struct state *ret, char *why, size_t why_b
 	if (f->seq == 0) {
 		(void)snprintf(why, why_bytes,
 			"%s is damaged: %s. A backup is no help: it does not know what was granted "
-			"since. Remove the file and " STATE_LOST_ADVICE,
+			"since. Before "
+			"you remove it: " STATE_LOST_ADVICE,
 			f->path, damage);
 		return -EBADMSG;
 	}
@@ -394,14 +395,18 @@ int state_file_peek(const char *path, struct state *ret, char *why, size_t why_b
 	return r;
 }
 
-/* Returns 0 if the next start will find the open file. -ENOENT: its name has gone, or leads to
- * another file. */
+/* -ENOENT: the name of the open file has gone from its directory, or leads to another file. A
+ * program that has given up its rights may be unable to look, and still writes. */
 static int check_name(const struct state_file *f)
 {
 	struct stat open_file, named;
-	if (fstat(f->fd, &open_file) != 0 || fstatat(f->dir_fd, basename(f->path), &named, 0) != 0)
+	if (fstat(f->fd, &open_file) != 0)
 		return -errno;
-	return open_file.st_nlink > 0 && open_file.st_ino == named.st_ino ? 0 : -ENOENT;
+	if (open_file.st_nlink == 0)
+		return -ENOENT;
+	if (fstatat(f->dir_fd, basename(f->path), &named, 0) != 0)
+		return errno == ENOENT ? -ENOENT : 0;
+	return open_file.st_ino == named.st_ino ? 0 : -ENOENT;
 }
 
 int state_file_write(struct state_file *f, const struct state *s)
@@ -549,8 +554,9 @@ int state_check(const struct state *want, const struct state *found, const char 
 	if (want->node != found->node) {
 		(void)snprintf(why, why_bytes,
 			"%s belongs to node %u, this start is for node %u: correct --id or "
-			"--state-dir, or put the file of this node back in its place. Where that "
-			"is lost, remove this one and " STATE_LOST_ADVICE,
+			"--state-dir, or put "
+			"the file of this node back in its place. Where that is "
+			"lost, " STATE_LOST_ADVICE,
 			path, found->node, want->node);
 		return -EINVAL;
 	}

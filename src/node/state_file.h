@@ -51,12 +51,12 @@ struct state_file {
 	char path[600];
 };
 
-/* Ends each sentence that tells the operator to go on without a file. */
+/* Ends each message that tells the operator to go on without a file. The warning comes first, for
+ * the buffer of a caller may cut the rest. */
 #define STATE_LOST_ADVICE                                                                          \
-	"start without --new-cluster, so that the node asks the others before it votes. If the "   \
-	"members were ever changed, give it a new --id, or the cluster can split: see \"The "      \
-	"state "                                                                                   \
-	"file\" in the manual"
+	"the node may need a new --id, or the cluster can split: see \"The state file\" in the "   \
+	"manual. Then start it without --new-cluster and without this file, so that it asks the "  \
+	"others before it votes"
 
 enum { STATE_FRESH = 0, STATE_LOADED = 1, STATE_EMPTIED = 2 };
 

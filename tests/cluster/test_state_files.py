@@ -334,6 +334,22 @@ class CopiedBack(Removed):
         shutil.copy(path + "~", path)
 
 
+class Closed(TestCase):
+    def test_a_node_that_may_no_longer_look_into_its_directory_writes(self) -> None:
+        """As in a program that gives up root after the start. Danger: no new locks after a minute."""
+        as_user = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+        with Cluster(1, start=False) as cluster:
+            node = cluster[1]
+            node.start(prefix=as_user)
+            cluster.wait_active()
+            os.chmod(node.state_dir, 0)
+            try:
+                node.terminate()
+            finally:
+                os.chmod(node.state_dir, 0o700)
+            self.assertIn("the next start votes at once", node.log())
+
+
 class PassedOver(TestCase):
     """A node alone has nobody who could tell it of the locks that another file stands for."""
 
@@ -361,6 +377,11 @@ class PassedOver(TestCase):
                 first.spawn(**package)
                 self.assertEqual((first.wait_exit(), said in first.log()), (1, True))
                 pathlib.Path(state_path(first, 255)).unlink(missing_ok=True)
+            good = read(state_path(first))
+            write(state_path(first), good[:100])
+            first.spawn(**package)
+            self.assertEqual((first.wait_exit(), "It may be of a cluster" in first.log()), (1, True))
+            write(state_path(first), good)
             first.start(masters=None)  # the state file knows them
             cluster.wait_active()
 
