@@ -9,8 +9,9 @@ zeroed at a time, then is what a master that shares a core with it waits for.
 
 Locks start at fixed times, and latencies count from then, so a pause shows in every lock that fell into it. The
 masters and the load share the processors: with a --rate that is too high for them, latencies measure the queue.
-How far the newcomer is meanwhile goes to stderr."""
+How far the newcomer is meanwhile goes to stderr. Ends with 1 if it lacks leases in the end."""
 import argparse
+import math
 import multiprocessing
 import os
 import pathlib
@@ -20,6 +21,7 @@ import subprocess
 import threading
 import time
 
+import arguments
 import servers
 
 
@@ -34,24 +36,29 @@ CONNECTIONS = 32
 
 
 def one_of_many(number, address, rate, ended, seen):
-    """Its share of the rate, at times of its own."""
+    """Its share of the rate, at times of its own, up to the time in @ended. Overdue locks are made up for."""
     host, port = address.rsplit(":", 1)
     sock = socket.create_connection((host, int(port)), timeout=30)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     replies = sock.makefile("rb")
     due, i = time.monotonic() + number / rate, 0
-    while not ended.is_set():
+
+    def ask(*words: object) -> bytes:
+        try:
+            sock.sendall(encode(*words))
+            return replies.readline()
+        except OSError as error:  # after a timeout each later call fails at once
+            return str(error).encode()
+    while due < ended[0]:
         time.sleep(max(0.0, due - time.monotonic()))
         key = f"steady{os.getpid()}.{number}.{i}"
-        sock.sendall(encode("SET", key, "me", "NX", "PX", 30000))
-        answer = replies.readline()
+        answer = ask("SET", key, "me", "NX", "PX", 30000)
         granted = answer == b"+OK\r\n"
         if not granted:
             servers.progress(f"  {key} by {address} refused after {time.monotonic() - due:.3f} s: "
                              f"{answer.decode().strip()}")
         seen.append((due, time.monotonic() - due, granted))
-        sock.sendall(encode("DELIFEQ", key, "me"))
-        replies.readline()
+        ask("DELIFEQ", key, "me")
         due += CONNECTIONS / rate
         i += 1
 
@@ -60,13 +67,13 @@ def be_steady(addresses, rate, pipe):
     """Lock and release @rate times a second, over many connections to all addresses, until there is
     something in the pipe; then send [(when it was due, seconds from then to the answer, granted)]
     of the locks."""
-    ended, seen = threading.Event(), []
+    ended, seen = [math.inf], []
     threads = [threading.Thread(target=one_of_many, args=(
-        i, addresses[i % len(addresses)], rate, ended, seen)) for i in range(CONNECTIONS)]
+        i, addresses[i % len(addresses)], rate, ended, seen), daemon=True) for i in range(CONNECTIONS)]
     for thread in threads:
         thread.start()
     pipe.recv()
-    ended.set()
+    ended[0] = time.monotonic()
     for thread in threads:
         thread.join()
     pipe.send(seen)
@@ -139,6 +146,8 @@ def round_of(nodes, number, role, args, options):
     p99_during, longest, late = figures(seen, begun, ended)
     print(f"| {role} | {ended - begun:.2f} | {leases} | {p99:.2f} | {p99_during:.2f} "
           f"| {p99_during / p99:.2f} | {longest:.1f} | {early + late} |", flush=True)
+    if leases < args.leases:
+        raise SystemExit(f"catchup: the new {role} has {leases} of {args.leases} leases")
     set_nodes(nodes[0], [1, 2, 3], [])
     node.check()
     node.stop()
@@ -147,10 +156,10 @@ def round_of(nodes, number, role, args, options):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--leases", type=int, default=1000000)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--rate", type=float, default=100, help="locks and releases a second")
-    parser.add_argument("--before", type=float, default=10, help="seconds measured before")
+    parser.add_argument("--leases", type=arguments.count, default=1000000)
+    parser.add_argument("--rounds", type=arguments.count, default=3)
+    parser.add_argument("--rate", type=arguments.amount, default=100, help="locks and releases a second")
+    parser.add_argument("--before", type=arguments.amount, default=10, help="seconds measured before")
     parser.add_argument("--compete", action="store_true",
                         help="the newcomer competes with the masters for the processors")
     args = parser.parse_args()

@@ -4,18 +4,21 @@ import argparse
 import subprocess
 import time
 
+import arguments
 import servers
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("minutes", type=float, nargs="?", default=5)
-    parser.add_argument("--connections", type=int, default=64)
-    parser.add_argument("--pipeline", type=int, default=4)
-    parser.add_argument("--every", type=float, default=10, help="seconds between rows")
+    parser.add_argument("minutes", type=arguments.amount, nargs="?", default=5)
+    parser.add_argument("--connections", type=arguments.count, default=64)
+    parser.add_argument("--pipeline", type=arguments.count, default=4)
+    parser.add_argument("--every", type=arguments.amount, default=10, help="seconds between rows")
     parser.add_argument("--tolerance", type=float, default=10,
                         help="percent it may grow after the first quarter (default 10)")
     args = parser.parse_args()
+    if args.minutes * 60 < 4 * args.every:
+        parser.error("a verdict needs four rows: give more minutes, or a shorter --every")
     servers.prepare()
     nodes = servers.start_lockers(3)
     load = subprocess.Popen(
@@ -27,15 +30,15 @@ def main():
     print("| ---: | ---: | ---: | ---: |", flush=True)
     try:
         while load.poll() is None:
+            try:
+                load.wait(args.every)
+            except subprocess.TimeoutExpired:
+                pass
             for node in nodes:
                 node.check()
             rows.append([n.rss_bytes() / 2**20 for n in nodes])
             print(f"| {time.monotonic() - start:.0f} | "
                   + " | ".join(f"{mib:.1f}" for mib in rows[-1]) + " |", flush=True)
-            try:
-                load.wait(args.every)
-            except subprocess.TimeoutExpired:
-                pass
     finally:
         if load.poll() is None:
             load.terminate()

@@ -9,6 +9,7 @@ import statistics
 import sys
 import time
 
+import arguments
 import servers
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/cluster"))
@@ -20,6 +21,8 @@ def wait_led(candidates, n, lease):
     start = time.monotonic()
     while True:
         elections = crowds.by_election(candidates)
+        if wrong := crowds.judge(elections):
+            raise SystemExit("\n".join(wrong[:10]))
         if crowds.led_after(elections, start) == n:
             return time.monotonic() - start
         if time.monotonic() > start + 10 * lease + 60:
@@ -54,9 +57,9 @@ def vacancy(what, candidates, since, lease, n):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--elections", type=int, default=100000)
-    parser.add_argument("--lease", type=float, default=10, help="seconds (default 10)")
-    parser.add_argument("--rest", type=float, default=20, help="seconds of watching the cost")
+    parser.add_argument("--elections", type=arguments.count, default=100000)
+    parser.add_argument("--lease", type=arguments.amount, default=10, help="seconds (default 10)")
+    parser.add_argument("--rest", type=arguments.amount, default=20, help="seconds of watching the cost")
     parser.add_argument("--no-observe", action="store_true",
                         help="candidates do not follow who leads")
     args = parser.parse_args()
@@ -75,17 +78,20 @@ def main():
         wait_led(candidates, args.elections, args.lease)
         print(f"{args.elections:,} elections, 3 candidates each, a lease of {args.lease:g} s: "
               f"all have a leader after {time.monotonic() - start:.1f} s\n", flush=True)
+        resting = time.monotonic()
         print("| process | CPU | memory |\n| --- | ---: | ---: |")
         cost([*((f"node {i + 1}", node) for i, node in enumerate(nodes)),
               *((f"candidate {c.name}", c) for c in candidates)], args.rest,
              lambda: sum(int(node.info()["messages_out"]) for node in nodes))
         print(flush=True)
+        wait_led(candidates, args.elections, args.lease)
+        good = vacancy("at rest", candidates, resting, args.lease, args.elections)
 
         killed = time.monotonic()
         nodes[0].process.kill()
         time.sleep(args.lease + 1)
         wait_led(candidates, args.elections, args.lease)
-        good = vacancy("a node killed", candidates, killed, args.lease, args.elections)
+        good &= vacancy("a node killed", candidates, killed, args.lease, args.elections)
         elections = crowds.by_election(candidates)
         gone = max(candidates, key=lambda c: crowds.led_by(elections, c))
         killed = time.monotonic()
@@ -95,6 +101,9 @@ def main():
         wrong = crowds.judge(crowds.by_election(candidates))
         print(f"- two leaders at a time, or a token that went back: {len(wrong)}")
         print("\n".join(wrong[:10]))
+        for candidate in candidates:
+            if candidate is not gone and candidate.process.poll() is not None:
+                raise SystemExit(f"candidate {candidate.name} has ended with {candidate.process.returncode}")
         for node in nodes[1:]:
             node.check()
     finally:

@@ -55,7 +55,8 @@ static void on_granted(void *context, const struct locker_reply *reply)
 {
 	struct waiter *w = context;
 
-	failed = failed || reply->outcome != LOCKER_OK;
+	/* A grant before the release: the holder has lost its lock. */
+	failed = failed || reply->outcome != LOCKER_OK || w->released_ns == 0;
 	w->took_ns = now_ns() - w->released_ns;
 	n_done++;
 }

@@ -15,6 +15,8 @@ import subprocess
 import sys
 from typing import Any, NamedTuple
 
+import arguments
+
 servers: Any = importlib.import_module("servers")  # it has no types
 PASSWORD = "3u3sCsMYvXBsQmBhYAEXw5tqqP6GN5hb5IKFvxpdRbY"
 
@@ -57,8 +59,8 @@ def write_users(path: pathlib.Path) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--clients", type=int, default=10000)
-    parser.add_argument("--lease", type=float, default=10, help="seconds (default 10)")
+    parser.add_argument("--clients", type=arguments.count, default=10000)
+    parser.add_argument("--lease", type=arguments.amount, default=10, help="seconds (default 10)")
     parser.add_argument("--tls", action="store_true", help="they come by TLS")
     args = parser.parse_args()
     servers.prepare()

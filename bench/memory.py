@@ -7,6 +7,7 @@ import socket
 import ssl
 import time
 
+import arguments
 import servers
 
 SILENCE = 3  # seconds, after which a node has given back what it can
@@ -43,10 +44,10 @@ def silent_clients(count):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--leases", type=int, default=1000000)
-    parser.add_argument("--key-bytes", type=int, default=16)
+    parser.add_argument("--leases", type=arguments.count, default=1000000)
+    parser.add_argument("--key-bytes", type=arguments.count, default=16)
     parser.add_argument("--value-bytes", type=int, default=16)
-    parser.add_argument("--clients", type=int, default=2000)
+    parser.add_argument("--clients", type=arguments.count, default=2000)
     args = parser.parse_args()
     servers.prepare()
     nodes = servers.start_lockers(3, options=[

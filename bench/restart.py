@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """How long a killed master takes to vote again: three nodes hold many leases, one is killed and
 started again, idle and while the others are under load. Prints a Markdown table: seconds from the
-start of the process until it asks, until all slots vote, until it is in sync (`active`)."""
+start of the process until it asks, until all slots vote, until it is in sync (`active`).
+Ends with 1 if it lacks leases then."""
 import argparse
 import os
 import signal
@@ -9,6 +10,7 @@ import subprocess
 import sys
 import time
 
+import arguments
 import servers
 
 
@@ -49,8 +51,8 @@ def restart(node, slots):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--leases", type=int, default=1000000)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--leases", type=arguments.count, default=1000000)
+    parser.add_argument("--rounds", type=arguments.count, default=3)
     args = parser.parse_args()
     servers.prepare()
     nodes = servers.start_lockers(3, ephemeral=False, options=[
@@ -69,15 +71,19 @@ def main():
             if load != "none":
                 bench = subprocess.Popen(
                     [str(servers.LOCKER_BENCH), "--node",
-                     ",".join(n.address for n in nodes[:2]), "--seconds", "60", "--quiet"],
+                     ",".join(n.address for n in nodes[:2]), "--seconds", "200", "--quiet"],
                     stdout=subprocess.DEVNULL)
                 time.sleep(2)
             stages, leases, shadows = restart(nodes[2], slots)
             if bench is not None:
+                if bench.poll() is not None:
+                    sys.exit(f"restart: the load has ended too early, with {bench.returncode}")
                 bench.terminate()
                 bench.wait()
             print(f"| {load} | {stages['asks']:.2f} | {stages['votes']:.2f} "
                   f"| {stages['in sync']:.2f} | {leases} | {shadows} |", flush=True)
+            if leases < args.leases:
+                sys.exit(f"restart: the node is active with {leases} of {args.leases} leases")
     for node in nodes:
         node.check()
 

@@ -4,6 +4,7 @@ import argparse
 import socket
 import time
 
+import arguments
 import servers
 
 BATCH = 500
@@ -55,6 +56,7 @@ def ends(leases):
         raise SystemExit("too slow a machine: leases ended before all were taken")
     time.sleep(began + ttl_s - 0.3 - time.monotonic())
     yield f"the same while {leases} leases end within {took:.1f} s", latency(node, took + 0.3)
+    node.stop()
 
 
 def extend(leases):
@@ -72,6 +74,7 @@ def extend(leases):
                 time.sleep(max(0, began + 10 * first / leases - time.monotonic()))
     used = node.cpu_seconds() - before
     yield f"{leases} leases, each extended every 10 s", f"{used / 10:.3f} of a core"
+    node.stop()
 
 
 def ask(client, requests, mark):
@@ -94,6 +97,7 @@ def idle(leases):
     before = node.cpu_seconds()
     time.sleep(20)
     yield f"{leases} leases, idle", f"{(node.cpu_seconds() - before) / 20:.2%} of a core"
+    node.stop()
 
 
 def many(leases):
@@ -143,8 +147,8 @@ def main():
     questions = {"ends": ends, "extend": extend, "idle": idle, "many": many, "threads": threads}
     parser = argparse.ArgumentParser(description=HELP,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--leases", type=int, default=1000000)
-    parser.add_argument("--many", type=int, default=10000000, help="leases of that question; 3 GB")
+    parser.add_argument("--leases", type=arguments.count, default=1000000)
+    parser.add_argument("--many", type=arguments.count, default=10000000, help="leases of that question; 3 GB")
     parser.add_argument("question", nargs="*", choices=[*questions, []], default=[])
     options = parser.parse_args()
     servers.prepare()

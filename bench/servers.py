@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import types
 
 import builds
 
@@ -50,9 +51,17 @@ def _build(reconfigure: bool) -> None:
     subprocess.run(["ninja", "-C", BUILD, "--quiet"], check=True, stdout=sys.stderr)
 
 
+def _tell_exception(kind: type[BaseException], error: BaseException, trace: types.TracebackType | None) -> None:
+    if kind is KeyboardInterrupt:
+        print(f"\n{pathlib.Path(sys.argv[0]).name}: stopped", file=sys.stderr)
+    else:
+        sys.__excepthook__(kind, error, trace)
+
+
 def prepare(*groups):
     """Install packages, and build as packages are built unless LOCKER_BUILD names a build. What cannot
     be had of @groups is missed by those who need it."""
+    sys.excepthook = _tell_exception
     for name in "LOCKER_AUTH", "LOCKER_CACERT":  # they are meant for the user's own cluster
         os.environ.pop(name, None)
     install = ROOT / "tools/install_deps"

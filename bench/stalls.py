@@ -13,6 +13,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
+import arguments
+
 servers: Any = importlib.import_module("servers")  # it has no types
 DEFAULT_USER = "user default on nopass ~* +@all\n"
 BACKENDS = ("uring", "epoll")
@@ -119,8 +121,8 @@ def measure(event: Callable[[Trial], None], backend: str, clients: int) -> float
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--clients", type=int, default=10000, help="in the crowd (default 10000)")
-    parser.add_argument("--rounds", type=int, default=3, help="of which the median counts (default 3)")
+    parser.add_argument("--clients", type=arguments.count, default=10000, help="in the crowd (default 10000)")
+    parser.add_argument("--rounds", type=arguments.count, default=3, help="of which the median counts (default 3)")
     parser.add_argument("--only", choices=EVENTS, help="this event (default: all)")
     args = parser.parse_args()
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

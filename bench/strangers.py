@@ -25,6 +25,8 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+import arguments
+
 servers: Any = importlib.import_module("servers")  # it has no types
 PASSWORD = "3u3sCsMYvXBsQmBhYAEXw5tqqP6GN5hb5IKFvxpdRbY"
 TICK = 0.01  # seconds
@@ -179,11 +181,11 @@ def compare(kind: Kind, node: Any, args: argparse.Namespace) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=7)
-    parser.add_argument("--seconds", type=float, default=2, help="of each turn (default 2)")
-    parser.add_argument("--rate", type=int, default=2000, help="locks and releases a second (default 2000)")
-    parser.add_argument("--half-open", type=int, default=5000, help="handshakes (default 5000)")
-    parser.add_argument("--only", type=int, help="the number of a row")
+    parser.add_argument("--rounds", type=arguments.count, default=7)
+    parser.add_argument("--seconds", type=arguments.amount, default=2, help="of each turn (default 2)")
+    parser.add_argument("--rate", type=arguments.count, default=2000, help="locks and releases a second (default 2000)")
+    parser.add_argument("--half-open", type=arguments.count, default=5000, help="handshakes (default 5000)")
+    parser.add_argument("--only", type=int, choices=range(1, 5), help="the number of a row")
     args = parser.parse_args()
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))

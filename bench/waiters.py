@@ -6,7 +6,10 @@ import argparse
 import subprocess
 import time
 
+import arguments
 import servers
+
+PATIENCE_S = 600
 
 
 def waiting(nodes):
@@ -23,13 +26,20 @@ def measure(nodes, what, n, rate):
         if process.stdout.readline() != "held\n":
             raise SystemExit(f"lock-waiters ended with {process.wait()}")
         while waiting(nodes) < n:
+            if process.poll() is not None or time.monotonic() > start + PATIENCE_S:
+                process.kill()
+                raise SystemExit(f"waiters: only {waiting(nodes)} of {n} stand in line")
             time.sleep(0.1)
         stood = time.monotonic() - start
         before = [node.cpu_seconds() for node in nodes]
         time.sleep(5)
         cpu = sum(node.cpu_seconds() for node in nodes) - sum(before)
         start = time.monotonic()
-        said, _ = process.communicate("go\n", timeout=600)
+        try:
+            said, _ = process.communicate("go\n", timeout=PATIENCE_S)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            raise SystemExit(f"waiters: not all are served after {PATIENCE_S} s") from None
         if process.returncode != 0:
             raise SystemExit(f"lock-waiters ended with {process.returncode}")
         median, p99, longest, _ = map(float, said.split())
@@ -40,9 +50,9 @@ def measure(nodes, what, n, rate):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--keys", type=int, default=100000)
-    parser.add_argument("--waiters", type=int, default=10000, help="for the one key")
-    parser.add_argument("--rate", type=int, default=5000, help="releases a second of the keys")
+    parser.add_argument("--keys", type=arguments.count, default=100000)
+    parser.add_argument("--waiters", type=arguments.count, default=10000, help="for the one key")
+    parser.add_argument("--rate", type=arguments.count, default=5000, help="releases a second of the keys")
     args = parser.parse_args()
     servers.prepare()
     nodes = servers.start_lockers(3)

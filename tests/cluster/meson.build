@@ -70,6 +70,7 @@ foreach t : [
     ['names', 360, true],
     ['bench', 360, true],
     ['bench_faults', 360, true],
+    ['bench_checks', 360, true],
     ['examples', 360, true],
     ['embedded', 360, true],
     ['upgrade_check', 600, true],
