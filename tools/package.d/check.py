@@ -97,6 +97,17 @@ def check_reload(machine: Machine) -> None:
     say("a reload takes over the level of the log")
 
 
+def check_leader(machine: Machine) -> None:
+    machine.run("sh", "-c", "cat >/etc/systemd/system/leader.service",
+                text=(TOOLS / "examples/leader.service").read_text(encoding="utf-8"))
+    machine.run("systemctl", "start", "leader")
+    eventually(lambda: machine.run("pidof", "sleep", status=None) != "", "the example unit leads")
+    machine.run("systemctl", "stop", "leader")
+    machine.run("locker", "lock", "scheduler", "next", "1s")
+    hold(machine.run("systemctl", "is-failed", "leader", status=1) == "inactive\n",
+         "the example unit gives its lock back at a stop, and has not failed")
+
+
 def check_upgrade(machine: Machine) -> None:
     token = json.loads(machine.run("locker", "--json", "lock", "upgrade", "alice", "1s"))["reply"]["token"]
     before = shows(machine, "MainPID")
@@ -193,6 +204,10 @@ def check_machine(root: pathlib.Path) -> None:
         say("it grants a lock once")
         hold("lowered" not in machine.run("journalctl", "--unit=locker", "--no-pager"),
              "it has files for as many clients as its options say")
+        before = shows(machine, "Before").split()
+        hold("multi-user.target" not in before and "shutdown.target" in before,
+             "a boot does not wait for the node, and a shutdown does")
+        check_leader(machine)
         check_reload(machine)
         check_upgrade(machine)
         check_upgrade_leaves_alone(machine)
