@@ -84,9 +84,8 @@ int config_fits_other_files(const struct config *c, char *why, size_t why_bytes)
 			continue;
 		(void)snprintf(why, why_bytes,
 			"%s %s of a cluster, and node %u would grant the same locks alone: put "
-			"back "
-			"the options of node %u. If this machine has left that cluster for good, "
-			"remove that file",
+			"back the options of node %u. If this machine has left that cluster for "
+			"good, remove that file",
 			path, past == PAST_CLUSTER ? "is" : "cannot be read. It may be", c->id, id);
 		return -EINVAL;
 	}

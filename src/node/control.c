@@ -92,10 +92,9 @@ static void replaced(void *arg, const char *reason)
 		return;
 	}
 	if (!n->is_replaced)
-		log_error(
-			"%s. This node can leave no mark of that in a state directory, so it "
-			"stays, "
-			"refused. End it, and do not let it restart: a lock could get two holders",
+		log_error("%s. This node can leave no mark of that in a state directory, so it "
+			  "stays, refused. End it, and do not let it restart: a lock could get two "
+			  "holders",
 			reason);
 	n->is_replaced = true;
 }

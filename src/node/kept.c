@@ -74,8 +74,7 @@ static void log_unmatched(const struct node *n)
 			n->cfg.state_dir, n->self.node);
 	else
 		log_warn("%s/node-%u.leases cannot be used: the state file does not tell of the "
-			 "stop "
-			 "that saved it; this node starts without the leases that it held",
+			 "stop that saved it; this node starts without the leases that it held",
 			n->cfg.state_dir, n->self.node);
 }
 

@@ -227,8 +227,7 @@ static int first_configuration(struct node *n, char *why, size_t why_bytes)
 			"was in it. If it has never run, say --new-cluster. If nodes were added to "
 			"it since, name one that knows the present members: --join HOST:PORT. If "
 			"it was alone, wait for its longest lease (--max-lease), and for a minute "
-			"for "
-			"each recent crash, or tokens go back; then say --new-cluster",
+			"for each recent crash, or tokens go back; then say --new-cluster",
 			n->file.path);
 	if (alone && c->join[0] != '\0')
 		log_warn("%s says that this node is the only master. If it may have missed a "

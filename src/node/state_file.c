@@ -263,10 +263,8 @@ failed:
 	error = errno;
 	(void)snprintf(why, why_bytes,
 		"cannot keep the state file %s: cannot %s: %s; mend that. A node that has never "
-		"run may "
-		"take another --state-dir, or --ephemeral (see --help). Any other has lost its "
-		"memory then, "
-		"and must never go back to this file; " STATE_LOST_ADVICE,
+		"run may take another --state-dir, or --ephemeral (see --help). Any other has lost "
+		"its memory then, and must never go back to this file; " STATE_LOST_ADVICE,
 		f->path, what, strerror(error));
 	return -error;
 }
@@ -351,8 +349,7 @@ static int load(struct state_file *f, struct state *ret, char *why, size_t why_b
 	if (f->seq == 0) {
 		(void)snprintf(why, why_bytes,
 			"%s is damaged: %s. A backup is no help: it does not know what was granted "
-			"since. Before "
-			"you remove it: " STATE_LOST_ADVICE,
+			"since. Before you remove it: " STATE_LOST_ADVICE,
 			f->path, damage);
 		return -EBADMSG;
 	}
@@ -554,9 +551,8 @@ int state_check(const struct state *want, const struct state *found, const char 
 	if (want->node != found->node) {
 		(void)snprintf(why, why_bytes,
 			"%s belongs to node %u, this start is for node %u: correct --id or "
-			"--state-dir, or put "
-			"the file of this node back in its place. Where that is "
-			"lost, " STATE_LOST_ADVICE,
+			"--state-dir, or put the file of this node back in its place. Where that "
+			"is lost, " STATE_LOST_ADVICE,
 			path, found->node, want->node);
 		return -EINVAL;
 	}
