@@ -170,6 +170,32 @@ static bool can_come_back(const struct verdict *v, const struct told *master)
 	return true;
 }
 
+/* Also true if one of the two tells of no secret. */
+static bool accepts_secret(const struct told *dialled, const struct told *dialler)
+{
+	size_t bytes = strcspn(dialler->secret_ids, ",");
+
+	return !*dialled->secret_ids || !bytes ||
+	       memmem(dialled->secret_ids, strlen(dialled->secret_ids), dialler->secret_ids, bytes);
+}
+
+/* A link that is up does not notice that the secrets of its ends differ. */
+static bool shares_the_secret(const struct verdict *v, const struct told *master)
+{
+	for (unsigned i = 0; i < master->view.n_nodes; i++) {
+		const struct told *peer = report_of(v->all, master->view.nodes[i].id);
+
+		if (!peer || !is_linked(&master->view.nodes[i]))
+			continue;
+		if (!accepts_secret(peer, master) || !accepts_secret(master, peer))
+			return obstacle(v,
+				"master %u and node %u have different secrets, so a new link may "
+				"fail: give both the same --cluster-secret file",
+				master->id, peer->id);
+	}
+	return true;
+}
+
 static bool each_master(
 	const struct verdict *v, bool (*holds)(const struct verdict *, const struct told *))
 {
@@ -211,7 +237,7 @@ enum status readiness_of(const struct watched *all, struct readiness *ret)
 	}
 	if (!each_master(&v, votes) || !each_master(&v, hears_the_others) ||
 		!each_master(&v, hears_all_coordinators) || !each_master(&v, has_the_locks) ||
-		!each_master(&v, can_come_back))
+		!each_master(&v, can_come_back) || !each_master(&v, shares_the_secret))
 		return STATUS_UNSURE;
 	ret->epoch = v.latest->view.epoch;
 	ret->quorum = masters / 2 + 1;

@@ -273,6 +273,27 @@ static unsigned print_warnings(FILE *f, const struct row *rows, unsigned n, bool
 	return lines;
 }
 
+/* Names each node whose secrets differ from those of the first node that tells of any. */
+static unsigned print_other_secrets(FILE *f, const struct row *rows, unsigned n, bool red)
+{
+	const struct told *first = NULL;
+	unsigned lines = 0;
+
+	for (unsigned i = 0; i < n; i++) {
+		const struct told *t = rows[i].told;
+
+		if (!t || !*t->secret_ids)
+			continue;
+		first = first ? first : t;
+		if (strcmp(t->secret_ids, first->secret_ids) == 0)
+			continue;
+		fprintf(f, "%snode %u: other secrets than node %u%s\n", red ? RED : "", t->id,
+			first->id, red ? PLAIN : "");
+		lines++;
+	}
+	return lines;
+}
+
 /* Names the peers whose messages reach @t too late. Returns the number of lines. */
 static unsigned print_late(FILE *f, const struct told *t, bool red)
 {
@@ -356,6 +377,7 @@ void top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
 	/* Two heads, and a blank before each. */
 	unsigned used = 2 + 1 + n + print_silent(f, all) + 4;
 	used += print_warnings(f, nodes, n, rows > 0);
+	used += print_other_secrets(f, nodes, n, rows > 0);
 	used += print_change(f, nodes, n, rows > 0);
 	for (unsigned i = 0; i < n; i++)
 		used += print_late(f, nodes[i].told, rows > 0);
@@ -406,6 +428,8 @@ static void json_node(FILE *f, const struct row *row)
 	json_string(f, bytes_str(t ? t->open : ""));
 	fputs(",\"acl-digest\":", f);
 	json_string(f, bytes_str(t ? t->digest : ""));
+	fputs(",\"secret-ids\":", f);
+	json_string(f, bytes_str(t ? t->secret_ids : ""));
 	fputs(",\"begun\":", f);
 	json_string(f, bytes_str(t ? t->view.begun : ""));
 	json_rate(f, "ops-per-second", r.commands);

@@ -43,6 +43,7 @@ static bool take_stats(struct told *t, const struct resp_value *reply)
 	field_text(reply, "state", t->state, sizeof t->state);
 	field_text(reply, "open", t->open, sizeof t->open);
 	field_text(reply, "acl_digest", t->digest, sizeof t->digest);
+	field_text(reply, "secret_ids", t->secret_ids, sizeof t->secret_ids);
 	t->leases = gauge(reply, "leases");
 	t->promises = gauge(reply, "promises");
 	t->waiters = gauge(reply, "waiters");

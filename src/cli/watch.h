@@ -33,6 +33,7 @@ struct told {
 	uint8_t id;
 	char cluster[64], role[16], state[16];
 	char open[16], digest[24]; /* "": not told; of `open` also "none" */
+	char secret_ids[24];       /* the one that is used, and ",ID" of a second; "": not told */
 	struct counters now, before;
 	int64_t leases, promises, waiters, clients, threads;
 	int64_t comparing, lacking_ms; /* -1: a node of the first release */

@@ -239,13 +239,37 @@ static const char *exposed_text(const struct shard *s)
 	return exposed != 0 ? exposed_names(exposed) : "none";
 }
 
+/* A client without these rights gets nothing against which it could try passwords or secrets. */
+static bool may_know_digests(const struct ask *ask)
+{
+	return (ask->rights & (RIGHT_WATCH | RIGHT_ADMIN)) != 0;
+}
+
 /* The same on all nodes that have the same users; "": nobody is asked who he is, or @ask comes from
  * somebody who may not know. Who knows all but one line of the file could try passwords against it.
  */
 static const char *users_digest(const struct shard *s, const struct ask *ask)
 {
-	bool may_know = (ask->rights & (RIGHT_WATCH | RIGHT_ADMIN)) != 0;
-	return s->cfg.acl != NULL && may_know ? s->cfg.acl->digest : "";
+	return s->cfg.acl != NULL && may_know_digests(ask) ? s->cfg.acl->digest : "";
+}
+
+struct secret_ids {
+	char text[sizeof "01234567,89abcdef"];
+};
+
+/* The secret that this node uses, then a second one that it accepts. "": it has none. */
+static struct secret_ids secret_ids(const struct shard *s, const struct ask *ask)
+{
+	struct secret_ids ret = {""};
+	if (s->cfg.tls_counts == NULL || !may_know_digests(ask))
+		return ret;
+	uint64_t both = atomic_load_explicit(&s->cfg.tls_counts->secret_ids, memory_order_relaxed);
+	uint32_t used = (uint32_t)both, second = (uint32_t)(both >> 32);
+	if (second != 0)
+		(void)snprintf(ret.text, sizeof ret.text, "%08x,%08x", used, second);
+	else if (used != 0)
+		(void)snprintf(ret.text, sizeof ret.text, "%08x", used);
+	return ret;
 }
 
 /* Counters and gauges of the node, in the order of INFO. */
@@ -395,8 +419,9 @@ static bool add_locker(
 		"# Locker\r\ncluster:%s\r\nnode:%u\r\nmember_role:%s\r\nstate:%s\r\nopen:%s\r\n",
 		s->cfg.cluster_name, self, role_name(s, self), state_name(own_state(s)),
 		exposed_text(s));
-	if ((ask->rights & (RIGHT_WATCH | RIGHT_ADMIN)) != 0)
-		whole &= text_add(b, "acl_digest:%s\r\n", users_digest(s, ask));
+	if (may_know_digests(ask))
+		whole &= text_add(b, "acl_digest:%s\r\nsecret_ids:%s\r\n", users_digest(s, ask),
+			secret_ids(s, ask).text);
 	for (unsigned i = 0; i < n; i++)
 		whole &= text_add(b, "%s:%lld\r\n", gauges[i].name, (long long)gauges[i].value);
 	return whole && text_add(b, "\r\n");
@@ -611,13 +636,14 @@ void stats_reply(const struct shard *s, const struct tally *t, const struct ask 
 		{"client_output_limit_disconnections", (int64_t)t->closed_slow},
 	};
 	unsigned n_more = sizeof more / sizeof more[0];
-	resp_map(b, resp3, 6 + n + n_more + 1);
+	resp_map(b, resp3, 7 + n + n_more + 1);
 	field_str(b, "cluster", s->cfg.cluster_name);
 	field_int(b, "node", self);
 	field_str(b, "member_role", role_name(s, self));
 	field_str(b, "state", state_name(own_state(s)));
 	field_str(b, "open", exposed_text(s));
 	field_str(b, "acl_digest", users_digest(s, ask));
+	field_str(b, "secret_ids", secret_ids(s, ask).text);
 	for (unsigned i = 0; i < n; i++)
 		field_int(b, all[i].name, all[i].value);
 	for (unsigned i = 0; i < n_more; i++)

@@ -53,6 +53,9 @@ static void take_next(struct node *n)
 	p->context = p->next;
 	p->next = NULL;
 	note_dates(n);
+	atomic_store_explicit(&n->tls_counts.secret_ids,
+		(uint64_t)tls_secret_id(p->context, 1) << 32 | tls_secret_id(p->context, 0),
+		memory_order_relaxed);
 }
 
 /* The errand. */

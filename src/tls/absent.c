@@ -55,6 +55,11 @@ bool tls_chain_is_stale(const struct tls_context *next, const struct tls_context
 	return false;
 }
 
+uint32_t tls_secret_id(const struct tls_context *c, unsigned which)
+{
+	return 0;
+}
+
 int tls_rsa_bits(const struct tls_context *c)
 {
 	return 0;

@@ -298,6 +298,12 @@ struct tls_context *tls_nodes_new(const struct tls_nodes *files, char *why)
 	return c;
 }
 
+uint32_t tls_secret_id(const struct tls_context *c, unsigned which)
+{
+	const struct secrets *s = &c->nodes->secrets;
+	return which < s->n ? s->v[which].short_id : 0;
+}
+
 /* ---- connections ---- */
 
 struct tls *tls_dial_node(struct tls_context *c, int fd, uint8_t node)

@@ -86,6 +86,9 @@ static void take_secret(struct secret *s, const char *text, size_t bytes)
 	secret_key(s, "locker: name of the secret", id);
 	for (unsigned i = 0; i < SECRET_ID_BYTES / 2; i++)
 		(void)snprintf(&s->id[2 * (size_t)i], 3, "%02x", id[i]);
+	uint32_t first =
+		(uint32_t)id[0] << 24 | (uint32_t)id[1] << 16 | (uint32_t)id[2] << 8 | id[3];
+	s->short_id = first != 0 ? first : 1;
 }
 
 /* ---- the file ---- */

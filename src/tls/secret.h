@@ -13,6 +13,7 @@ enum {
 struct secret {
 	uint8_t root[SECRET_KEY_BYTES];
 	char id[SECRET_ID_BYTES + 1]; /* in hex; says which secret it is, and nothing of it */
+	uint32_t short_id;            /* the first bits of @id, but never 0 */
 };
 
 struct secrets {

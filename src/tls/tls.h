@@ -80,6 +80,9 @@ bool tls_complete_chain(struct tls_context *next, const struct tls_context *old)
 /* Of two servers: @next shows the intermediate CA of the old certificate, and not that of its own.
  */
 bool tls_chain_is_stale(const struct tls_context *next, const struct tls_context *old);
+/* Of nodes: tells secrets apart. @which is 0 for the secret that is used, 1 for the other one that
+ * is accepted. Returns the first bits of the name that a handshake shows, or 0 for no secret. */
+uint32_t tls_secret_id(const struct tls_context *c, unsigned which);
 /* Bits of the RSA key that @c has; 0: another kind of key. */
 int tls_rsa_bits(const struct tls_context *c);
 /* Of the CAs that @c believes: the one that ends first. */

@@ -7,13 +7,15 @@ import contextlib
 import json
 import os
 import select
+import signal
 import socket
 import subprocess
 import time
 from unittest import mock
 
-from harness import LOCKER_CLI, PATIENT, Cluster, TestCase, background, eventually, free_address, main
+from harness import LOCKER_CLI, PATIENT, Cluster, Node, TestCase, background, eventually, free_address, main
 from networks import ProxiedCluster, split
+from test_tls_nodes import Secured, new_secret
 from test_users import KIT, Guarded, digest
 
 DONE, REFUSED, USAGE, NOT_NOW, UNREACHABLE = range(5)
@@ -190,12 +192,48 @@ class NodesCheck(Checking):
         self.says(USAGE, "--wait TIME", free_address(), "--quick", "--wait")
 
 
+class Secrets(Checking, Secured):
+    def load(self, node: Node, *lines: str) -> None:
+        self.write(f"secret{node.id}", *lines)
+        said = node.log().count("read again")
+        node.send_signal(signal.SIGHUP)
+        eventually(lambda: node.log().count("read again") > said, "the file is read again")
+
+    def test_it_objects_to_secrets_that_do_not_go_together(self) -> None:
+        """Danger: the links are up, so all looks well. But the master that restarts is kept out."""
+        cluster = self.make(**PATIENT)
+        old, new = new_secret(), new_secret()
+        self.secure(old)
+        cluster.start()
+        for lines in (new,), (new, old):
+            self.load(cluster[3], *lines)
+            self.objects(cluster, "master 1 and node 3 have different secrets")
+        top = [LOCKER_CLI, "--node", cluster.addresses(), "top", "--once", "--interval", "200ms"]
+        self.assertIn("node 3: other secrets than node 1", subprocess.check_output(top, text=True, timeout=60))
+        # The steps of the manual are safe at each moment.
+        for lines in (old, new), (new, old), (new,):
+            for node in reversed(cluster.nodes):
+                self.load(node, *lines)
+                self.agrees(cluster)
+        self.assertNotIn("other secrets", subprocess.check_output(top, text=True, timeout=60))
+        cluster.close()
+
+
 class Logins(Checking, Guarded):
     def test_it_does_not_wait_for_a_right_that_the_user_lacks(self) -> None:
         nodes = self.cluster(1).addresses()
         for login, part in ("ops:wrong", "WRONGPASS"), ("", "NOAUTH"), (f"kit:{KIT}", "NOPERM"):
             with self.subTest(part), mock.patch.dict(os.environ, LOCKER_AUTH=login):
                 self.says(UNREACHABLE, part, nodes, "--wait", "1h")
+
+    def test_a_user_who_may_only_lock_cannot_try_secrets(self) -> None:
+        path = os.path.join(os.path.dirname(self.path), "secret")
+        with open(path, "w", encoding="ascii") as file:
+            file.write(new_secret())
+        node = self.cluster(1, cluster_secret=path)[1]
+        with node.client() as ops, node.client("kit", KIT) as kit:
+            self.assertRegex(ops.cmd("INFO"), rb"\nsecret_ids:[0-9a-f]{8}\r")
+            self.assertNotIn(b"secret_ids", kit.cmd("INFO"))
 
     def test_a_user_who_may_only_watch_hears_what_was_not_checked(self) -> None:
         with open(self.path, "a", encoding="utf-8") as users:

@@ -17,4 +17,6 @@ struct tls_counts {
 	_Atomic uint64_t peer_reload_errors;
 	_Atomic bool peer_refused;
 	_Atomic int64_t peer_cert_until, peer_ca_until;
+	/* Low half: the id of the secret that is used. High half: of a second one. 0: none. */
+	_Atomic uint64_t secret_ids;
 };
