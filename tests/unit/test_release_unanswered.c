@@ -342,6 +342,41 @@ static void test_doubled_release_is_answered_alike(void **state)
 	fixture_free(f);
 }
 
+static bool keep_release_and_lose_answer(
+	struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
+{
+	struct msg *kept = f->lose_arg;
+	if (m->type == MSG_RELEASE && to == 1) {
+		*kept = *m;
+		kept->key = bytes_str("a");
+	}
+	return m->type == MSG_REPLY && m->req_type == MSG_RELEASE && from == 1;
+}
+
+/* The same, but master 1 alone removes a copy, and repairs a later lock when the double comes. */
+static void test_doubled_release_is_answered_alike_during_a_repair(void **state)
+{
+	(void)state;
+	struct msg twin = {0};
+	struct fixture *f = fixture_new(3, NULL);
+	fixture_lock_missed_by(f, 1, 3, "a", "x", 60000);
+	fixture_delay(f, 3, 2, MSG_RELEASE);
+	f->lose = keep_release_and_lose_answer;
+	f->lose_arg = &twin;
+	uint64_t tag = fixture_release(f, 3, "a", "x");
+	f->lose = NULL;
+	assert_int_equal(twin.type, MSG_RELEASE);
+	fixture_lock_ok(f, 1, "a", "y", 60000); /* its CONFIRM ends the copy of master 2 */
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "a", "y")), OUT_OK);
+	fixture_lock_missed_by(f, 2, 1, "a", "z", 60000);
+	assert_int_equal(fixture_outcome(f, fixture_extend(f, 2, "a", "z", 60000)), OUT_OK);
+	fixture_run_ms(f, 400);
+	assert_null(fixture_result(f, tag));
+	fixture_msg(f, 3, 1, twin);
+	assert_int_equal(fixture_outcome(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
 static bool delay_extend_after_accept(
 	struct fixture *f, uint8_t from, uint8_t to, const struct msg *m)
 {
@@ -393,6 +428,7 @@ int main(void)
 		cmocka_unit_test(test_release_is_repeated_to_a_master_that_refused_it),
 		cmocka_unit_test(test_lag_repeats_its_release_as_often_as_others),
 		cmocka_unit_test(test_doubled_release_is_answered_alike),
+		cmocka_unit_test(test_doubled_release_is_answered_alike_during_a_repair),
 		cmocka_unit_test(test_each_attempt_takes_a_lock_up_under_a_new_ballot),
 	};
 	return cmocka_run_group_tests_name("release_unanswered", tests, NULL, NULL);

@@ -56,6 +56,27 @@ static bool is_doubt_up_to(const struct lease *l, uint64_t n)
 	return (l->flags & LEASE_NOT_LIVE) == LEASE_IN_DOUBT && l->token <= n;
 }
 
+/* A coordinator that has prepared may have no copy itself, and learns only from WAS_LIVE that its
+ * release has taken effect. The answer to a doubled RELEASE may come first, and has to say the
+ * same.
+ */
+__attribute__((cold)) static void answer_alike(
+	struct engine *e, const struct msg *m, struct msg *reply)
+{
+	uint64_t name = hash_mix(m->b.n, m->b.cid + m->b.seq);
+	if (reply->flags & MSG_WAS_LIVE)
+		releases_note(&e->table.guards, name, m->uid.n);
+	else if (releases_token(&e->table.guards, name) == m->uid.n)
+		reply->flags |= MSG_WAS_LIVE;
+}
+
+/* A release at several nodes has a name, and says OK without WAS_LIVE. */
+static bool needs_was_live(const struct msg *m)
+{
+	bool prepared = m->b.n != 0 && !ballot_eq((struct ballot){m->b.n, m->b.cid}, m->uid);
+	return prepared && m->op_id == 0;
+}
+
 /* SHADOW and RESYNC: nothing is granted and nothing told; a release is sealed all the same. */
 static bool on_blocked(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
@@ -74,6 +95,8 @@ static bool on_blocked(
 		if (m->type == MSG_RELEASE)
 			key_end_missed(e, hash, m->key);
 		reply->verdict = blind ? VERDICT_SHADOW : VERDICT_ACK;
+		if (m->type == MSG_RELEASE && !blind && needs_was_live(m))
+			answer_alike(e, m, reply);
 		return answer_if_covered(e, sealed_n, reply);
 	}
 	if (m->type == MSG_EXTEND || m->type == MSG_ACCEPT)
@@ -162,20 +185,6 @@ static bool on_trylock(
 	return true;
 }
 
-/* A coordinator that has prepared may have no copy itself, and learns only from WAS_LIVE that its
- * release has taken effect. The answer to a doubled RELEASE may come first, and has to say the
- * same.
- */
-__attribute__((cold)) static void answer_alike(
-	struct engine *e, const struct msg *m, struct msg *reply)
-{
-	uint64_t name = hash_mix(m->b.n, m->b.cid + m->b.seq);
-	if (reply->flags & MSG_WAS_LIVE)
-		releases_note(&e->table.guards, name, m->uid.n);
-	else if (releases_token(&e->table.guards, name) == m->uid.n)
-		reply->flags |= MSG_WAS_LIVE;
-}
-
 static bool on_release(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -205,8 +214,7 @@ static bool on_release(
 	if ((reply->flags & MSG_WAS_LIVE) == 0 &&
 		(ref == 0 || (lease_at(e, ref)->flags & LEASE_UNCONFIRMED)))
 		key_end_missed(e, hash, m->key);
-	bool prepared = m->b.n != 0 && !ballot_eq((struct ballot){m->b.n, m->b.cid}, m->uid);
-	if (prepared && m->op_id == 0)
+	if (needs_was_live(m))
 		answer_alike(e, m, reply);
 	seal(e, hash, ref, sealed_n);
 	return answer_if_covered(e, sealed_n, reply);
