@@ -31,6 +31,7 @@ unit_tests = [
     ['config_msg', files('test_config_msg.c'), [wire_dep]],
     ['resp', files('test_resp.c'), [wire_dep]],
     ['arena', files('test_arena.c'), [engine_dep]],
+    ['arena_sweep', files('test_arena_sweep.c'), [engine_dep]],
     ['budget', files('test_budget.c'), [engine_dep, threads]],
     ['map', files('test_map.c'), [engine_dep]],
     ['wheel', files('test_wheel.c'), [engine_dep]],
@@ -271,7 +272,7 @@ endif
 # What fake_node.c plays is the same by TLS.
 by_tls = openssl.found() ? ['locker_ask', 'locker_at_least', 'locker_borrow', 'locker_crowds', 'locker_direct', 'locker_election', 'locker_lines', 'locker_lock', 'locker_long_wait', 'locker_observer', 'locker_update'] : []
 # A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
-computing = ['arena', 'engine_peek', 'follow_random', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
+computing = ['arena', 'arena_sweep', 'engine_peek', 'follow_random', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 # They compute for long, and read no clock: tools/test runs them while real nodes sleep.
 long = ['engine_handover', 'members_random', 'random_cluster', 'recovery_many_keys']
 arguments = {'random_cluster': ['75', '1']} # runs and first seed

@@ -1,5 +1,8 @@
 #include "engine/memory/arena.h"
 
+#include <stdbool.h>
+#include <string.h>
+
 #include "base/check.h"
 
 #if defined(__has_feature)
@@ -35,6 +38,10 @@ enum {
 	MIDDLE_MAX = 4096, /* 8 classes per doubling up to here, then 4 */
 	MIDDLE_FIRST = FINE_MAX / ARENA_UNIT,
 	COARSE_FIRST = MIDDLE_FIRST + 3 * 8,
+	LARGEST_CLASS = ARENA_CLASSES - 1,
+	BLOCK_MAX_UNITS = ARENA_BLOCK_MAX / ARENA_UNIT,
+	WASTE_MIN_UNITS = (2 << 20) / ARENA_UNIT, /* less is not worth a cut or a sweep */
+	SWEEP_STEPS_PER_UNIT = 4,                 /* of the block that is asked for */
 };
 _Static_assert(COARSE_FIRST + 2 * 4 == ARENA_CLASSES, "classes fill the table");
 _Static_assert(FINE_MAX << 3 == MIDDLE_MAX && MIDDLE_MAX << 2 == ARENA_BLOCK_MAX, "doublings");
@@ -77,6 +84,10 @@ void arena_init(struct arena *a, void *mem, size_t bytes)
 	if (units > UINT32_C(1) << 31)
 		units = UINT32_C(1) << 31;
 	*a = (struct arena){.base = mem, .units = (uint32_t)units, .next = 2};
+	if (units < (size_t)2 * WASTE_MIN_UNITS)
+		return;
+	a->units -= a->units / (8 * ARENA_UNIT) + 1;
+	a->sweep.marks = arena_at(a, a->units);
 }
 
 static void push_free(struct arena *a, uint32_t ref, struct size_class c)
@@ -126,11 +137,10 @@ static void push_rest(struct arena *a, uint32_t ref, uint32_t units)
 	}
 }
 
-/* From the smallest free block that is larger. Else a class that has once used up the range would
- * keep it for good. */
+/* From the smallest free block that is large enough. */
 __attribute__((cold, noinline)) static uint32_t cut(struct arena *a, struct size_class c)
 {
-	uint32_t from = c.index + 1;
+	uint32_t from = c.index;
 	while (from < ARENA_CLASSES && a->free[from] == 0)
 		from++;
 	if (from == ARENA_CLASSES)
@@ -145,14 +155,124 @@ __attribute__((cold, noinline)) static uint32_t cut(struct arena *a, struct size
 	return first + skipped;
 }
 
+/* ---- the sweep ---- */
+
+static bool is_sweeping(const struct arena *a)
+{
+	return a->sweep.at < a->sweep.end;
+}
+
+static bool is_marked(const struct arena *a, uint32_t ref)
+{
+	return (a->sweep.marks[ref / 8] >> ref % 8 & 1) != 0;
+}
+
+static void sweep_begin(struct arena *a)
+{
+	struct arena_sweep *s = &a->sweep;
+	*s = (struct arena_sweep){
+		.marks = s->marks, .end = a->next, .spare_blocks = s->spare_blocks};
+	unpoison(s->marks, s->end / 8 + 1);
+	memset(s->marks, 0, s->end / 8 + 1);
+	for (uint32_t i = 0; i < LARGEST_CLASS; i++) {
+		s->unmarked[i] = a->free[i];
+		a->free[i] = 0;
+	}
+}
+
+static void mark_next_block(struct arena *a)
+{
+	struct arena_sweep *s = &a->sweep;
+	uint32_t first = s->unmarked[s->list], units = class_units(s->list);
+	if (first == 0) {
+		s->list++;
+		return;
+	}
+	const uint32_t *block = arena_at(a, first);
+	unpoison(block, (size_t)units * ARENA_UNIT);
+	s->unmarked[s->list] = *block;
+	for (uint32_t ref = first; ref < first + units; ref++)
+		s->marks[ref / 8] |= (uint8_t)(1U << ref % 8);
+	s->marked_units += units;
+}
+
+/* Pass over units in use, then put the run behind them back; a largest block of each at most. */
+static void join_next_run(struct arena *a)
+{
+	struct arena_sweep *s = &a->sweep;
+	uint32_t first = s->at, units = 0;
+	while (first < s->end && first - s->at < BLOCK_MAX_UNITS && !is_marked(a, first))
+		first++;
+	/* A run that is cut off ends at an even unit, where a largest block may begin. */
+	while (first + units < s->end && units < BLOCK_MAX_UNITS - first % 2 &&
+		is_marked(a, first + units))
+		units++;
+	push_rest(a, first, units);
+	s->marked_units -= units;
+	s->spare_blocks += units == BLOCK_MAX_UNITS;
+	s->at = first + units;
+}
+
+static void sweep_on(struct arena *a, uint32_t steps)
+{
+	for (; steps > 0 && is_sweeping(a); steps--) {
+		if (a->sweep.list < ARENA_CLASSES)
+			mark_next_block(a);
+		else
+			join_next_run(a);
+	}
+}
+
+/* ---- blocks ---- */
+
+/* More than a quarter of the touched units is free. */
+static bool is_wasteful(const struct arena *a)
+{
+	uint32_t free_units = a->next - (uint32_t)(a->used_bytes / ARENA_UNIT);
+	return free_units > WASTE_MIN_UNITS && free_units > a->next / 4;
+}
+
+/* From what other classes have freed. Else each class would keep the most that it has ever had.
+ * A sweep begins before the largest blocks run out: they serve the callers while it marks. */
+__attribute__((cold, noinline)) static uint32_t reuse(struct arena *a, struct size_class c)
+{
+	struct arena_sweep *s = &a->sweep;
+	sweep_on(a, SWEEP_STEPS_PER_UNIT * c.units);
+	uint32_t largest = a->free[LARGEST_CLASS], ref = cut(a, c);
+	bool took_largest = a->free[LARGEST_CLASS] != largest;
+	if (took_largest && s->spare_blocks > 0)
+		s->spare_blocks--;
+	bool runs_short =
+		ref == 0 || (took_largest && s->spare_blocks < a->next / 8 / BLOCK_MAX_UNITS);
+	if (runs_short && s->marks != NULL && !is_sweeping(a) && s->new_units >= a->next / 8)
+		sweep_begin(a);
+	return ref;
+}
+
+/* The range is used up. A sweep must not keep a block from its caller. */
+__attribute__((cold, noinline)) static uint32_t last_resort(struct arena *a, struct size_class c)
+{
+	sweep_on(a, UINT32_MAX);
+	return cut(a, c);
+}
+
+/* For a class whose list is empty. */
+static uint32_t find_block(struct arena *a, struct size_class c)
+{
+	uint32_t ref = is_wasteful(a) || is_sweeping(a) ? reuse(a, c) : 0;
+	if (a->sweep.new_units < a->next)
+		a->sweep.new_units += c.units;
+	if (ref == 0)
+		ref = carve(a, c);
+	return ref != 0 ? ref : last_resort(a, c);
+}
+
 uint32_t arena_alloc(struct arena *a, size_t bytes)
 {
 	struct size_class c = class_of(bytes);
 	uint32_t ref = a->free[c.index];
 	if (ref == 0) {
-		ref = carve(a, c);
-		if (ref == 0)
-			ref = cut(a, c);
+		ref = find_block(a, c);
 		if (ref == 0)
 			return 0;
 		/* The range may have been somebody's before, poison included. */
@@ -184,24 +304,30 @@ size_t arena_block_bytes(size_t bytes)
 	return (size_t)class_of(bytes).units * ARENA_UNIT;
 }
 
-void arena_validate(const struct arena *a)
+static uint64_t validate_lists(const struct arena *a, const uint32_t lists[ARENA_CLASSES])
 {
-	CHECK(a->next == 2 || a->next <= a->units);
-	uint64_t touched_bytes = (uint64_t)(a->next - 2) * ARENA_UNIT;
-	uint64_t free_bytes = 0;
+	uint64_t listed_units = 0;
 	for (uint32_t i = 0; i < ARENA_CLASSES; i++) {
 		uint32_t units = class_units(i);
-		for (uint32_t ref = a->free[i]; ref != 0;) {
+		for (uint32_t ref = lists[i]; ref != 0;) {
 			CHECK(ref >= 2 && ref < a->next && units <= a->next - ref);
 			CHECK(units % 2 != 0 || ref % 2 == 0);
-			free_bytes += (uint64_t)units * ARENA_UNIT;
-			CHECK(free_bytes + a->used_bytes <=
-				touched_bytes); /* ends on a cycle too */
+			listed_units += units;
+			CHECK(listed_units <= a->next); /* ends on a cycle too */
 			const uint32_t *block = arena_at(a, ref);
 			unpoison(block, sizeof *block);
 			ref = *block;
 			poison(block, ARENA_UNIT);
 		}
 	}
-	CHECK(free_bytes + a->used_bytes == touched_bytes);
+	return listed_units;
+}
+
+void arena_validate(const struct arena *a)
+{
+	CHECK(a->next == 2 || a->next <= a->units);
+	CHECK(is_sweeping(a) || a->sweep.marked_units == 0);
+	uint64_t free_units = validate_lists(a, a->free) + validate_lists(a, a->sweep.unmarked) +
+			      a->sweep.marked_units;
+	CHECK(free_units * ARENA_UNIT + a->used_bytes == (uint64_t)(a->next - 2) * ARENA_UNIT);
 }

@@ -2,11 +2,12 @@
  *
  * A reference counts units of ARENA_UNIT bytes from the base; 0 is none. Blocks are taken from a
  * per-class free list or from the untouched end of the range, so memory is committed as needed and
- * never moved. When the end is used up, larger free blocks are cut; none are joined.
- * No malloc; O(1). Blocks of an even number of units are aligned to two units, so that
- * in a cache-line aligned range a 64-byte block is one line; the first two units are never used.
- * Classes: every multiple of 32 up to 512, then 8 steps per doubling up to 4096, then 4.
- * Owner: the shard thread. */
+ * never moved. When the end is used up, or much is free in other classes, larger free blocks are
+ * cut. When much is free only in smaller classes, a sweep joins neighbours, a part with each call.
+ * No malloc; until the end is used up, the size of its block bounds the time of a call. Blocks of
+ * an even number of units are aligned to two units, so that in a cache-line aligned range a 64-byte
+ * block is one line; the first two units are never used. Classes: every multiple of 32 up to 512,
+ * then 8 steps per doubling up to 4096, then 4. Owner: the shard thread. */
 #pragma once
 
 #include <stddef.h>
@@ -18,12 +19,24 @@ enum {
 	ARENA_BLOCK_MAX = 16384, /* largest block */
 };
 
+/* Takes the free blocks off their lists, marks their units, and puts each run of marks back. */
+struct arena_sweep {
+	uint8_t *marks; /* a bit for each unit; NULL: the range is too small for a sweep to pay */
+	uint32_t unmarked[ARENA_CLASSES]; /* the lists that it has taken */
+	uint32_t list;                    /* the one that it marks; ARENA_CLASSES: all are marked */
+	uint32_t at, end;                 /* the units that it has yet to look at */
+	uint32_t marked_units;            /* that it has not put back; 0 when it has ended */
+	uint32_t spare_blocks; /* of the largest class, that sweeps have made and nobody has cut */
+	uint32_t new_units; /* cut, or taken from the end, since it began: they pay for the next */
+};
+
 struct arena {
 	uint8_t *base;
 	uint32_t units; /* size of the range */
 	uint32_t next;  /* first untouched unit */
 	uint32_t free[ARENA_CLASSES];
 	uint64_t used_bytes; /* in blocks handed out */
+	struct arena_sweep sweep;
 };
 
 /* @mem: ARENA_UNIT-aligned. At most 2^31 units are used. */
