@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "acl/acl.h"
+#include "node/cgroup.h"
 #include "node/options.h"
 
 enum { PRINT_COLUMN = 40 };
@@ -32,8 +33,11 @@ static int settle_threads(struct config *c, char *why, size_t why_bytes)
 	int r = allowed_cpus(&allowed, why, why_bytes);
 	if (r != 0)
 		return r;
+	uint64_t quota = cgroup_limits("").cpus;
+	c->shares_cpus = quota != 0 && quota < allowed.n;
 	if (!c->said_threads) {
-		c->threads = allowed.n < THREADS_MAX ? allowed.n : THREADS_MAX;
+		unsigned cpus = c->shares_cpus ? (unsigned)quota : allowed.n;
+		c->threads = cpus < THREADS_MAX ? cpus : THREADS_MAX;
 		if (c->threads > c->slots)
 			c->threads = c->slots;
 	}
@@ -291,6 +295,20 @@ int config_load(struct config *ret, int argc, char *const *argv, char *why, size
 		*ret = *c;
 	free(c);
 	return r;
+}
+
+/* Of processes that share their CPUs, all would pin themselves to the first ones. */
+bool config_pins(const struct config *c)
+{
+	return c->pin == PIN_LIST || (c->pin == PIN_AUTO && !c->shares_cpus);
+}
+
+uint64_t config_memory_bytes(const struct config *c)
+{
+	enum { THREAD_BYTES = 30 << 20, SHORT_LEASE_BYTES = 128 }; /* lockerd(8), --max-memory */
+	uint64_t leases_bytes =
+		c->max_memory != 0 ? c->max_memory : (uint64_t)c->max_leases * SHORT_LEASE_BYTES;
+	return (uint64_t)c->threads * THREAD_BYTES + leases_bytes;
 }
 
 int config_check_users(const struct config *c, char *why, size_t why_bytes)

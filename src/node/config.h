@@ -61,6 +61,7 @@ struct config {
 	uint32_t slots;
 	uint32_t threads;
 	enum pin_mode pin;
+	bool shares_cpus; /* the quota of its container or service is below the allowed CPUs */
 	struct cpu_list
 		pin_cpus; /* thread i runs on v[i]; with PIN_LIST as given, PIN_AUTO allowed ones */
 	enum io_kind io;
@@ -111,6 +112,10 @@ void config_first(const struct config *c, const char *addr, struct membership *r
  * or does not go with it; @why says which. @source: who has it so ("the cluster"). */
 int config_adopt(struct config *c, const struct membership *m, const char *source, char *why,
 	size_t why_bytes);
+/* Does each thread keep to its CPU of @pin_cpus? */
+bool config_pins(const struct config *c);
+/* About what a node takes whose table is full; without --max-memory, full of short leases. */
+uint64_t config_memory_bytes(const struct config *c);
 /* Would a node load --acl-file? 0, or -errno with a whole sentence in @why. */
 int config_check_users(const struct config *c, char *why, size_t why_bytes);
 void config_help(FILE *out);

@@ -1,5 +1,5 @@
 # What an installed library exports is compiled into it; the rest comes out of the rooms' archives.
-option_sources = files('config.c', 'config_table.c', 'config_peers.c', 'config_tls.c', 'options.c', 'values.c')
+option_sources = files('cgroup.c', 'config.c', 'config_table.c', 'config_peers.c', 'config_tls.c', 'options.c', 'values.c')
 node_lib = static_library('node', option_sources, 'certificates.c', 'config_state.c', 'configuration.c', 'control.c', 'door.c', 'door_priority.c', 'durable.c',
     'errand.c', 'health.c', 'kept.c', 'lease_file.c', 'limits.c', 'mail.c', 'newcomers.c', 'node.c',
     'peer_tls.c', 'ports.c', 'replaced.c', 'restart.c', 'state_file.c', 'state_writer.c', 'thread.c', 'thread_mark.c', 'tls_files.c', 'users.c', 'version.c', 'voting.c',

@@ -370,7 +370,7 @@ static void log_start(const struct node *n)
 	log_info("lockerd %s: node %u of cluster \"%s\", masters %u, slots %u, threads %u, pinning "
 		 "%s, %s",
 		node_version(), c->id, c->cluster, n->self.config.n_masters, c->slots, c->threads,
-		c->pin == PIN_OFF    ? "off"
+		!config_pins(c)      ? "off"
 		: c->pin == PIN_AUTO ? "auto"
 				     : "by list",
 		n->has_file ? n->file.path : "ephemeral");

@@ -174,7 +174,7 @@ static struct shard_config shard_config_of(struct shard_thread *t)
 
 static int pin(const struct node *n, unsigned index, char *why, size_t why_bytes)
 {
-	if (n->cfg.pin == PIN_OFF)
+	if (!config_pins(&n->cfg))
 		return 0;
 	unsigned cpu = n->cfg.pin_cpus.v[index % n->cfg.pin_cpus.n];
 	cpu_set_t set;
@@ -230,7 +230,8 @@ static int make_shard(struct shard_thread *t, char *why, size_t why_bytes)
 	if (memory == NULL) {
 		int error = errno;
 		(void)snprintf(why, why_bytes,
-			"cannot reserve %zu MiB of address space for --max-leases %u: %s",
+			"cannot reserve %zu MiB of address space in each thread for --max-leases "
+			"%u: %s",
 			bytes >> 20, t->node->cfg.max_leases, strerror(error));
 		return -error;
 	}

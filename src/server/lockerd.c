@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "http/http.h"
+#include "node/cgroup.h"
 #include "node/config.h"
 #include "node/node.h"
 #include "server/notify.h"
@@ -41,6 +42,20 @@ static void raise_open_files(void)
 		limit.rlim_cur = limit.rlim_max;
 		(void)setrlimit(RLIMIT_NOFILE, &limit);
 	}
+}
+
+/* All masters hold the same locks, so the kernel would kill them together. */
+static void warn_of_little_memory(const struct config *cfg)
+{
+	uint64_t limit_bytes = cgroup_limits("").memory_bytes;
+	uint64_t full_bytes = config_memory_bytes(cfg);
+	if (limit_bytes != 0 && limit_bytes < full_bytes)
+		log_warn("the memory limit of this process is %llu MiB, and with a full table it "
+			 "takes some %llu MiB, so the kernel may kill it: %s --max-memory on all "
+			 "nodes, lower --threads, or raise that limit",
+			(unsigned long long)(limit_bytes >> 20),
+			(unsigned long long)(full_bytes >> 20),
+			cfg->max_memory != 0 ? "lower" : "set");
 }
 
 /* Whatever the log level: scripts wait for it. A full pipe delays the line, but not the exit. */
@@ -99,6 +114,7 @@ int main(int argc, char **argv)
 		return fflush(stdout) == 0 ? 0 : EXIT_CANNOT_RUN;
 	}
 	node_set_log(&cfg);
+	warn_of_little_memory(&cfg);
 	signals_settle();
 	raise_open_files();
 	reload_from(&cfg, argc, argv);

@@ -48,6 +48,7 @@ foreach t : [
     ['tls_renewals', 360, true, [], not openssl.found()],
     ['replicas', 600, true, ['Reads', 'Log']],
     ['saved_leases', 360, true],
+    ['containers', 120, true],
     ['nodes_check', 360, true],
     ['outside_coordinator', 360, true],
     ['top', 360, true],

@@ -28,6 +28,7 @@ unit_tests = [
     ['sync', files('test_sync.c'), [wire_dep]],
     ['hello', files('test_hello.c'), [wire_dep]],
     ['membership_codec', files('test_membership_codec.c'), [wire_dep]],
+    ['cgroup', files('test_cgroup.c', '../../src/node/cgroup.c'), [base_dep]],
     ['config_msg', files('test_config_msg.c'), [wire_dep]],
     ['resp', files('test_resp.c'), [wire_dep]],
     ['arena', files('test_arena.c'), [engine_dep]],
