@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -15,6 +16,7 @@ static const char *const level_names[] = {"error", "warn", "info", "debug"};
 static _Atomic int current_level = LOG_INFO;
 static uint64_t (*clock_us)(void);
 static char prefix[32];
+static bool marks_priorities;
 static _Atomic unsigned lost;
 static void (*_Atomic listener)(const char *message);
 static _Thread_local const struct log_sink *sink_of_thread;
@@ -32,6 +34,17 @@ void log_set_level(enum log_level level)
 void log_set_prefix(const char *text)
 {
 	(void)snprintf(prefix, sizeof prefix, "%s", text);
+}
+
+void log_mark_priorities(void)
+{
+	marks_priorities = true;
+}
+
+const char *log_priority(enum log_level level)
+{
+	static const char *const priorities[] = {"<3>", "<4>", "", ""};
+	return marks_priorities ? priorities[level] : "";
 }
 
 void log_set_listener(void (*hear)(const char *message))
@@ -68,7 +81,8 @@ static size_t put_time(char *line, size_t size)
 
 static size_t put_head(enum log_level level, char *line, size_t size)
 {
-	size_t n = put_time(line, size);
+	size_t n = (size_t)snprintf(line, size, "%s", log_priority(level));
+	n += put_time(line + n, size - n);
 	int more = snprintf(line + n, size - n, "%-5s %s%s", level_names[level], prefix,
 		prefix[0] == '\0' ? "" : ": ");
 	return more < 0 ? n : n + (size_t)more;

@@ -11,6 +11,11 @@ void log_set_clock(uint64_t (*wall_us)(void));
 void log_set_level(enum log_level level);
 /* Put in front of every message, e.g. "node 1"; copied, at most 31 bytes. */
 void log_set_prefix(const char *text);
+/* From now on errors and warnings begin with their priority of syslog, which the journal takes off.
+ */
+void log_mark_priorities(void);
+/* What a line of @level has to begin with; "" without log_mark_priorities(). */
+const char *log_priority(enum log_level level);
 /* "error", "warn" or "warning", "info", "debug", in any case: the level, or -1. */
 int log_level_parse(const char *name);
 const char *log_level_name(enum log_level level);

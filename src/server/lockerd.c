@@ -23,7 +23,7 @@ static int complain(int status, const char *why)
 	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
 	if (poll(&room, 1, ROOM_MS) == 0)
 		return status;
-	(void)fputs("lockerd: ", stderr);
+	(void)fprintf(stderr, "%slockerd: ", log_priority(status == 0 ? LOG_INFO : LOG_ERROR));
 	for (const char *p = why; *p != '\0'; p++) {
 		unsigned char ch = (unsigned char)*p;
 		if (ch < ' ' || ch >= 0x7f)
@@ -93,6 +93,8 @@ int main(int argc, char **argv)
 {
 	static struct config cfg;
 	char why[1024] = "";
+	if (notify_logs_to_journal())
+		log_mark_priorities();
 	if (config_load(&cfg, argc, argv, why, sizeof why) != 0)
 		return complain(EXIT_USAGE, why);
 	if (cfg.help) {

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -44,6 +45,18 @@ static struct {
 	pthread_mutex_t lock; /* over the rest */
 	char logged[STATUS_BYTES];
 } notify = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+bool notify_logs_to_journal(void)
+{
+	char own[48];
+	struct stat st;
+	const char *journal = getenv("JOURNAL_STREAM"); /* systemd.exec(5) */
+	if (journal == NULL || fstat(STDERR_FILENO, &st) != 0)
+		return false;
+	(void)snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev,
+		(unsigned long long)st.st_ino);
+	return strcmp(own, journal) == 0;
+}
 
 static bool find_socket(void)
 {

@@ -6,6 +6,8 @@
 
 #include "locker/node.h"
 
+/* Does stderr lead to the journal? A program in between may have put a file or pipe there. */
+bool notify_logs_to_journal(void);
 /* Before the node starts: begin to tell of it, from a thread of its own. False: there is none. */
 bool notify_begin(struct locker_node *node);
 /* Before the node is freed. */

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What lockerd tells a service manager: the protocol of sd_notify(3), at a socket of this test."""
 import os
+import pathlib
 import signal
 import socket
 import subprocess
@@ -111,6 +112,25 @@ class Service(ServiceCase):
                 timeout=60, check=False)
             self.assertEqual(done.returncode, 1)
             self.assertIn(f"{cluster[1].address} is in use", self.manager.said("STATUS")[-1])
+
+
+class Journal(TestCase):
+    def test_warnings_and_errors_have_their_priority_only_there(self) -> None:
+        for is_journal in True, False:
+            with self.subTest(is_journal), Cluster(1, start=False, max_leases=1) as cluster:
+                node = cluster[1]
+                pathlib.Path(node.log_path).touch()
+                stream = os.stat(node.log_path if is_journal else cluster.dir)
+                node.env = {"JOURNAL_STREAM": f"{stream.st_dev}:{stream.st_ino}"}
+                node.start()
+                with node.client() as client:
+                    client.pipeline([("LOCK", key, "me", 60000) for key in "ab"])
+                eventually(lambda node=node: "--max-leases 1 is reached" in node.log(), "it warns")
+                self.assertRegex(node.log(), rf"(?m)^{'<4>' if is_journal else ''}\d\S+ warn  node 1: --max-leases")
+                self.assertRegex(node.log(), r"(?m)^\d\S+ info  node 1: active")
+                with open(node.log_path, "ab") as log:
+                    subprocess.run([LOCKERD, "--slots=0"], env=node.env, stderr=log, timeout=60, check=False)
+                self.assertRegex(node.log(), rf"(?m)^{'<3>' if is_journal else ''}lockerd: --slots")
 
 
 class Reload(ServiceCase):

@@ -87,9 +87,9 @@ def shows(machine: Machine, name: str) -> str:
 def check_reload(machine: Machine) -> None:
     machine.run("sh", "-c", f"echo 'log-level loud' >>{CONFIG}")
     machine.run("systemctl", "reload", "locker", status=1)
-    said = machine.run("journalctl", "--unit=locker", "--no-pager")
+    said = machine.run("journalctl", "--unit=locker", "--no-pager", "--priority=err")
     hold(re.search(rf"{CONFIG}:\d+: log-level loud", said) is not None and shows(machine, "ActiveState") == "active",
-         "a reload with a wrong file fails, names the line, and the node goes on")
+         "a reload with a wrong file fails, names the line as an error, and the node goes on")
     machine.run("sed", "-i", "s/^log-level loud/log-level debug/", CONFIG)
     machine.run("systemctl", "reload", "locker")
     eventually(lambda: "log-level is debug" in machine.run("journalctl", "--unit=locker", "--no-pager"),
