@@ -126,6 +126,16 @@ static int settle_op_timeout(struct config *c, char *why, size_t why_bytes)
 	return -EINVAL;
 }
 
+const char *config_said_peer_address(const struct config *c)
+{
+	if (c->peer_advertise[0] != '\0')
+		return c->peer_advertise;
+	/* An address that only this node could dial says nothing of where it is. */
+	bool silent = member_addr_wildcard(c->peer_listen) ||
+		      strcmp(c->peer_listen, PEER_LISTEN_DEFAULT) == 0;
+	return silent ? NULL : c->peer_listen;
+}
+
 void config_first(const struct config *c, const char *addr, struct membership *ret)
 {
 	*ret = (struct membership){

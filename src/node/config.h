@@ -106,6 +106,8 @@ int config_embedded(struct config *ret, const char *lines, char *why, size_t why
 /* Does it listen for clients at all, and for those that come in clear? */
 bool config_serves_clients(const struct config *c);
 bool config_serves_plain(const struct config *c);
+/* Where others reach this node. NULL: the options do not tell. */
+const char *config_said_peer_address(const struct config *c);
 /* The configuration of a first boot: --masters, or this node alone at @addr. */
 void config_first(const struct config *c, const char *addr, struct membership *ret);
 /* @m is in force: take over its constants. 0, or -EINVAL: what was said differs from one of them,

@@ -9,12 +9,25 @@
 #include "node/replaced.h"
 #include "node/state_file.h"
 
+static bool join_is_new(const struct config *c, const struct state *found)
+{
+	return c->join[0] != '\0' && !found->has_joined && found->starts_noted;
+}
+
 /* As after the package's first start. Its clients would take it for a member of that cluster. */
 static bool joins_after_a_life_alone(const struct config *c, const struct state *found)
 {
-	bool may_have_joined = found->has_joined || !found->starts_noted;
-	return c->join[0] != '\0' && !may_have_joined && state_was_always_alone(found) &&
+	return join_is_new(c, found) && state_was_always_alone(found) &&
 	       strcmp(c->join, found->reg.committed.masters[0].addr) != 0;
+}
+
+/* As a machine that was cloned from a sole master. That master may name itself with --join. */
+static bool joins_its_original(const struct config *c, const struct state *found)
+{
+	const struct membership *m = &found->reg.committed;
+	const char *own = config_said_peer_address(c);
+	return join_is_new(c, found) && m->n_masters == 1 && m->masters[0].id == c->id &&
+	       strcmp(c->join, m->masters[0].addr) == 0 && own != NULL && strcmp(c->join, own) != 0;
 }
 
 int config_fits_state(const struct config *c, const struct state *found, const char *path,
@@ -32,6 +45,14 @@ int config_fits_state(const struct config *c, const struct state *found, const c
 	memcpy(said.reg.committed.masters, c->masters, sizeof said.reg.committed.masters);
 	memcpy(said.cluster, c->cluster, sizeof said.cluster);
 	int r = state_check(&said, found, path, why, why_bytes);
+	if (r == 0 && joins_its_original(c, found)) {
+		(void)snprintf(why, why_bytes,
+			"%s is of the only master, at %s. If it is a copy, this node would grant "
+			"the same locks: take another --id and an empty --state-dir. If that "
+			"master has moved here, leave --join out",
+			path, c->join);
+		return -EINVAL;
+	}
 	if (r != 0 || !joins_after_a_life_alone(c, found))
 		return r;
 	(void)snprintf(why, why_bytes,

@@ -274,8 +274,7 @@ static void init_addresses(struct node *n)
 	const char *bound = n->cfg.peer_listen;
 	const struct member *own = membership_find(m, n->self.node);
 	if (n->self.peer_addr[0] == '\0') {
-		/* An address that only it could dial says nothing of where it is. */
-		bool silent = member_addr_wildcard(host) || strcmp(host, PEER_LISTEN_DEFAULT) == 0;
+		bool silent = config_said_peer_address(&n->cfg) == NULL;
 		bool any_port = strcmp(strrchr(host, ':'), ":0") == 0;
 		if (any_port)
 			bound = n->peer_addr;

@@ -414,6 +414,21 @@ class PassedOver(TestCase):
                 with node.client() as client:
                     self.assertEqual(client.cmd("SETNODES", "MAXLEASE", longer_ms), b"OK")
 
+    def test_the_clone_of_a_sole_master_does_not_pretend_to_join_it(self) -> None:
+        """Danger: --join names the address in its own file, and is ignored. Both grant the same locks."""
+        with Cluster(1, masters=None) as cluster:
+            original, replica = cluster[1], cluster.add_node()
+            for replicas in (), ("REPLICAS", replica.id):
+                with original.client() as client:
+                    self.assertEqual(client.cmd("SETNODES", "MASTERS", 1, *replicas), b"OK")
+                copy = shutil.copytree(original.state_dir, f"{original.state_dir}-{len(replicas)}")
+                words = original.command(new_cluster=False, join=original.peer_address, state_dir=copy,
+                                         listen=harness.free_address(), peer_listen=harness.free_address())
+                for more in [], ["--check-config"]:
+                    done = subprocess.run([*words, *more], capture_output=True, text=True, timeout=20, check=False)
+                    self.assertNotEqual(done.returncode, 0)
+                    self.assertIn(f"is of the only master, at {original.peer_address}", done.stderr)
+
     def test_join_may_stay_where_a_sole_master_has_recovered_by_it(self) -> None:
         with Cluster(1, masters=None, **QUICK) as cluster:
             node, other = cluster[1], cluster.add_node()
