@@ -52,9 +52,9 @@ class Completion(unittest.TestCase):
         self.assertEqual(completed("--cacert=cer\t\t"), ["--cacert=certs/ca.crt"])
 
     def test_commands_and_their_options(self) -> None:
-        self.assertEqual(completed("--node=127.0.0.1:7401 lo\tk --wa\t"), ["--node=127.0.0.1:7401", "lock", "k", "--wait"])
-        self.assertEqual(completed("--node a:1,b:2 nodes s\t--mas\t"), ["--node", "a:1,b:2", "nodes", "set", "--masters"])
-        self.assertEqual(completed("nodes check --mas\t"), ["nodes", "check", "--mas"])
+        self.assertEqual(completed("--node=a:1 lo\tk --wa\t"), ["--node=a:1", "lock", "k", "--wait"])
+        self.assertEqual(completed("--node a:1,b:2 nodes s\t--y\t"), ["--node", "a:1,b:2", "nodes", "set", "--yes"])
+        self.assertEqual(completed("nodes check --y\t"), ["nodes", "check", "--y"])
 
     def test_nothing_is_put_in_the_place_of_a_key(self) -> None:
         self.assertEqual(completed("lock \tk"), ["lock", "k"])

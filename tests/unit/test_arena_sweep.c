@@ -2,6 +2,7 @@
  * has ever had, and a node with few leases is killed for its memory. */
 #include "engine/memory/arena.h"
 
+#include "base/check.h"
 #include "base/prng.h"
 
 #include <setjmp.h>
@@ -29,7 +30,7 @@ static struct heap *heap_new(size_t range_bytes)
 {
 	struct heap *h = calloc(1, sizeof *h);
 	uint8_t *range = aligned_alloc(64, range_bytes);
-	assert_true(h != NULL && range != NULL);
+	CHECK(h != NULL && range != NULL);
 	/* The marks of a sweep lie at the end, and may find anything there. */
 	memset(range + range_bytes - range_bytes / 64, 0xff, range_bytes / 64);
 	arena_init(&h->arena, range, range_bytes);
