@@ -146,7 +146,7 @@ static void test_one_call_does_a_small_part_of_a_sweep(void **state)
 	(void)state;
 	struct heap *h = heap_new(RANGE_BYTES);
 	burst(h, 64, 0);
-	while (h->arena.sweep.marked_units == 0 && h->n < 10)
+	while (h->arena.sweep.marked_units == 0 && h->arena.used_bytes < BURST_BYTES)
 		assert_true(take(h, 128));
 	assert_in_range(h->arena.sweep.marked_units, 1, 100);
 	heap_free(h);
@@ -158,12 +158,28 @@ static void test_a_sweep_keeps_no_block_from_a_range_that_is_used_up(void **stat
 	struct heap *h = heap_new(BURST_BYTES);
 	while (take(h, 64))
 		;
-	size_t room_bytes = h->arena.used_bytes;
+	uint32_t blocks = h->n;
 	while (h->n > 0)
 		give_one_back(h);
-	while (take(h, 4096))
+	for (unsigned i = 0; i < BURST_BYTES / 4096; i++) {
+		assert_false(take(h, 4096));
+		assert_true(take(h, 64));
+	}
+	while (take(h, 64))
 		;
-	assert_in_range(h->arena.used_bytes, room_bytes - ARENA_BLOCK_MAX, room_bytes);
+	assert_int_equal(h->n, blocks);
+	heap_free(h);
+}
+
+static void test_one_larger_block_does_not_make_bursts_of_one_size_larger(void **state)
+{
+	(void)state;
+	struct heap *h = heap_new(RANGE_BYTES);
+	for (unsigned i = 0; i < 4; i++) {
+		burst(h, 480, 0);
+		assert_true(take(h, 1000 + 500 * i));
+	}
+	assert_in_range(touched_bytes(h), BURST_BYTES, BURST_BYTES + BURST_BYTES / 100);
 	heap_free(h);
 }
 
@@ -176,6 +192,7 @@ int main(void)
 		cmocka_unit_test(test_blocks_that_come_and_go_during_sweeps_keep_their_content),
 		cmocka_unit_test(test_one_call_does_a_small_part_of_a_sweep),
 		cmocka_unit_test(test_a_sweep_keeps_no_block_from_a_range_that_is_used_up),
+		cmocka_unit_test(test_one_larger_block_does_not_make_bursts_of_one_size_larger),
 	};
 	return cmocka_run_group_tests_name("arena_sweep", tests, NULL, NULL);
 }

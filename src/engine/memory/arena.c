@@ -232,6 +232,14 @@ static bool is_wasteful(const struct arena *a)
 	return free_units > WASTE_MIN_UNITS && free_units > a->next / 4;
 }
 
+/* A few blocks of another size must not undo the lists. And while a sweep keeps those, callers take
+ * from the end: less than all that is touched, so that none fails because of it. */
+static bool may_sweep(const struct arena *a)
+{
+	return a->sweep.marks != NULL && !is_sweeping(a) && a->sweep.new_units >= a->next / 8 &&
+	       a->next <= a->units / 2;
+}
+
 /* From what other classes have freed. Else each class would keep the most that it has ever had.
  * A sweep begins before the largest blocks run out: they serve the callers while it marks. */
 __attribute__((cold, noinline)) static uint32_t reuse(struct arena *a, struct size_class c)
@@ -244,27 +252,20 @@ __attribute__((cold, noinline)) static uint32_t reuse(struct arena *a, struct si
 		s->spare_blocks--;
 	bool runs_short =
 		ref == 0 || (took_largest && s->spare_blocks < a->next / 8 / BLOCK_MAX_UNITS);
-	if (runs_short && s->marks != NULL && !is_sweeping(a) && s->new_units >= a->next / 8)
+	if (s->new_units < a->next)
+		s->new_units += c.units;
+	if (runs_short && may_sweep(a))
 		sweep_begin(a);
 	return ref;
-}
-
-/* The range is used up. A sweep must not keep a block from its caller. */
-__attribute__((cold, noinline)) static uint32_t last_resort(struct arena *a, struct size_class c)
-{
-	sweep_on(a, UINT32_MAX);
-	return cut(a, c);
 }
 
 /* For a class whose list is empty. */
 static uint32_t find_block(struct arena *a, struct size_class c)
 {
 	uint32_t ref = is_wasteful(a) || is_sweeping(a) ? reuse(a, c) : 0;
-	if (a->sweep.new_units < a->next)
-		a->sweep.new_units += c.units;
 	if (ref == 0)
 		ref = carve(a, c);
-	return ref != 0 ? ref : last_resort(a, c);
+	return ref != 0 ? ref : cut(a, c);
 }
 
 uint32_t arena_alloc(struct arena *a, size_t bytes)

@@ -4,10 +4,10 @@
  * per-class free list or from the untouched end of the range, so memory is committed as needed and
  * never moved. When the end is used up, or much is free in other classes, larger free blocks are
  * cut. When much is free only in smaller classes, a sweep joins neighbours, a part with each call.
- * No malloc; until the end is used up, the size of its block bounds the time of a call. Blocks of
- * an even number of units are aligned to two units, so that in a cache-line aligned range a 64-byte
- * block is one line; the first two units are never used. Classes: every multiple of 32 up to 512,
- * then 8 steps per doubling up to 4096, then 4. Owner: the shard thread. */
+ * No malloc. Blocks of an even number of units are aligned to two units, so that in a cache-line
+ * aligned range a 64-byte block is one line; the first two units are never used.
+ * Classes: every multiple of 32 up to 512, then 8 steps per doubling up to 4096, then 4.
+ * Owner: the shard thread. */
 #pragma once
 
 #include <stddef.h>
@@ -27,7 +27,7 @@ struct arena_sweep {
 	uint32_t at, end;                 /* the units that it has yet to look at */
 	uint32_t marked_units;            /* that it has not put back; 0 when it has ended */
 	uint32_t spare_blocks; /* of the largest class, that sweeps have made and nobody has cut */
-	uint32_t new_units; /* cut, or taken from the end, since it began: they pay for the next */
+	uint32_t new_units;    /* that their lists lacked since it began, while much was free */
 };
 
 struct arena {
