@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/log.h"
+
 __attribute__((weak)) _Noreturn void check_fail(const char *condition, const char *file, int line)
 {
-	(void)fprintf(stderr, "check failed: %s (%s:%d)\n", condition, file, line);
+	(void)fprintf(stderr, "%scheck failed: %s (%s:%d)\n", log_priority(LOG_ERROR), condition,
+		file, line);
 	abort();
 }

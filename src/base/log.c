@@ -112,7 +112,8 @@ static void write_line(const char *line, size_t n)
 	unsigned missing = atomic_exchange_explicit(&lost, 0, memory_order_relaxed);
 	if (missing > 0) {
 		char note[64];
-		int k = snprintf(note, sizeof note, "(%u log lines lost)\n", missing);
+		int k = snprintf(note, sizeof note, "%s(%u log lines lost)\n",
+			log_priority(LOG_WARN), missing);
 		(void)!write(STDERR_FILENO, note, (size_t)k);
 	}
 	(void)!write(STDERR_FILENO, line, n);
