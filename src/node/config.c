@@ -315,9 +315,10 @@ bool config_pins(const struct config *c)
 
 uint64_t config_memory_bytes(const struct config *c)
 {
-	enum { THREAD_BYTES = 30 << 20, SHORT_LEASE_BYTES = 128 }; /* lockerd(8), --max-memory */
-	uint64_t leases_bytes =
-		c->max_memory != 0 ? c->max_memory : (uint64_t)c->max_leases * SHORT_LEASE_BYTES;
+	/* lockerd(8), --max-memory */
+	enum { THREAD_BYTES = 30 << 20, SHORT_LEASE_BYTES = 128, KEPT_TIMES = 3 };
+	uint64_t leases_bytes = c->max_memory != 0 ? KEPT_TIMES * (uint64_t)c->max_memory
+						   : (uint64_t)c->max_leases * SHORT_LEASE_BYTES;
 	return (uint64_t)c->threads * THREAD_BYTES + leases_bytes;
 }
 

@@ -116,7 +116,7 @@ int config_adopt(struct config *c, const struct membership *m, const char *sourc
 	size_t why_bytes);
 /* Does each thread keep to its CPU of @pin_cpus? */
 bool config_pins(const struct config *c);
-/* About what a node takes whose table is full; without --max-memory, full of short leases. */
+/* About what a node may come to take by a full table; without --max-memory, one of short leases. */
 uint64_t config_memory_bytes(const struct config *c);
 /* Would a node load --acl-file? 0, or -errno with a whole sentence in @why. */
 int config_check_users(const struct config *c, char *why, size_t why_bytes);

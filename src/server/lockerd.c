@@ -51,7 +51,7 @@ static void warn_of_little_memory(const struct config *cfg)
 	uint64_t full_bytes = config_memory_bytes(cfg);
 	if (limit_bytes != 0 && limit_bytes < full_bytes)
 		log_warn("the memory limit of this process is %llu MiB, and with a full table it "
-			 "takes some %llu MiB, so the kernel may kill it: %s --max-memory on all "
+			 "may take %llu MiB, so the kernel may kill it: %s --max-memory on all "
 			 "nodes, lower --threads, or raise that limit",
 			(unsigned long long)(limit_bytes >> 20),
 			(unsigned long long)(full_bytes >> 20),

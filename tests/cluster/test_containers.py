@@ -45,7 +45,7 @@ class Limits(TestCase):
 
     def test_it_warns_if_a_full_table_does_not_fit_into_its_memory(self) -> None:
         """Danger: one client takes many locks, and the kernel kills all masters at once."""
-        for max_memory, advice in (None, "set --max-memory"), ("1G", "lower --max-memory"), ("64M", None):
+        for max_memory, advice in (None, "set --max-memory"), ("128M", "lower --max-memory"), ("64M", None):
             with self.subTest(max_memory), Cluster(1, start=False) as cluster:
                 log = self.start(cluster, {"memory.max": f"{256 << 20}\n"}, max_memory=max_memory).log()
                 self.assertEqual("memory limit of this process is 256 MiB" in log, advice is not None)
