@@ -217,8 +217,11 @@ void check_key(struct world *w, unsigned k)
 			continue;
 		const struct lease *l = lease_of(w, id, k);
 		bool votes = node_votes(w, id, w->key[k].hash), lasts = live(w, id, l);
-		/* Nobody else can be granted the key there now. */
-		refused[id] = !votes || (lasts && (l->flags & (LEASE_IN_DOUBT | LEASE_IN_REPAIR)));
+		/* An entry that has ended gives way to its doubt when the engine next looks at it.
+		 */
+		bool doubts = lasts ? (l->flags & (LEASE_IN_DOUBT | LEASE_IN_REPAIR)) != 0
+				    : l != NULL && n->release->view.doubt_follows(n->engine, l);
+		refused[id] = !votes || doubts; /* nobody else can be granted the key there now */
 		if (!lasts || !lease_is_live(l) || !votes)
 			continue;
 		held[id] = lease_uid(l);
