@@ -140,8 +140,7 @@ int config_fits_empty_file(const struct config *c, const char *path, char *why, 
  * start beside one of a cluster. */
 int config_fits_other_files(const struct config *c, char *why, size_t why_bytes);
 /* The same of the file that a start would find, if this user may read it. A node may be using it.
- * Where the file wins over an option, @out gets a comment.
- */
+ * Where the file wins over an option, or this user cannot write it, @out gets a comment. */
 int config_check_state(const struct config *c, FILE *out, char *why, size_t why_bytes);
 /* At a start without a state: log the files that stand for locks of which it will not know. */
 void config_warn_of_state_files(const struct config *c, bool first_boot, bool alone);

@@ -113,6 +113,14 @@ int config_fits_other_files(const struct config *c, char *why, size_t why_bytes)
 	return 0;
 }
 
+/* No error: a check may run as another user than the node, or with other mounts. */
+static void comment_if_not_writable(const char *path, FILE *out)
+{
+	if (access(path, W_OK) != 0 && errno != ENOENT)
+		(void)fprintf(out, "# this user could not start the node: cannot write %s: %s\n",
+			path, strerror(errno));
+}
+
 int config_check_state(const struct config *c, FILE *out, char *why, size_t why_bytes)
 {
 	char path[CONFIG_STATE_PATH_BYTES];
@@ -123,6 +131,7 @@ int config_check_state(const struct config *c, FILE *out, char *why, size_t why_
 	if (replaced_check(path, why, why_bytes) != 0 ||
 		config_fits_other_files(c, why, why_bytes) != 0)
 		return -EINVAL;
+	comment_if_not_writable(has_file ? path : c->state_dir, out);
 	if (!has_file)
 		return 0;
 	int r = state_file_peek(path, &found, why, why_bytes);

@@ -260,8 +260,11 @@ class Foreign(Case):
         node = self.cluster[3]
         node.kill()
         as_user = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+        check = [*as_user, *node.command(), "--check-config"]
+        self.assertNotIn("cannot write", subprocess.check_output(check, text=True, timeout=60))
         for path, closed in ((state_path(node), 0o400), (node.state_dir, 0)):
             os.chmod(path, closed)
+            self.assertIn(f"cannot write {path}: Permission", subprocess.check_output(check, text=True, timeout=60))
             self.refused(node, state_path(node), "chown", prefix=as_user)
             os.chmod(path, 0o700)
         self.welcome_again(node)
