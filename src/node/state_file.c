@@ -177,19 +177,30 @@ static int sync_parent(int dir_fd)
 	return r;
 }
 
+/* 0 or -errno. After a short write only the next one tells the cause: a full disk, or ulimit -f. */
+static int write_whole(int fd, const void *data, size_t bytes, off_t at)
+{
+	for (size_t done = 0; done < bytes;) {
+		ssize_t n = pwrite(fd, (const char *)data + done, bytes - done, at + (off_t)done);
+		if (n <= 0)
+			return n < 0 ? -errno : -ENOSPC;
+		done += (size_t)n;
+	}
+	return 0;
+}
+
 /* A new file, or -1 with errno. */
 static int make_file(const char *path)
 {
 	int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0640);
 	if (fd < 0)
 		return -1;
-	ssize_t n = pwrite(fd, nothing_yet, sizeof nothing_yet - 1, 0);
-	if (n == sizeof nothing_yet - 1)
+	int r = write_whole(fd, nothing_yet, sizeof nothing_yet - 1, 0);
+	if (r == 0)
 		return fd;
-	int error = n < 0 ? errno : ENOSPC;
 	(void)unlink(path);
 	(void)close(fd);
-	errno = error;
+	errno = -r;
 	return -1;
 }
 
@@ -414,9 +425,9 @@ int state_file_write(struct state_file *f, const struct state *s)
 	if (r != 0)
 		return r;
 	slot_encode(slot, s, f->seq + 1);
-	ssize_t n = pwrite(f->fd, slot, sizeof slot, (off_t)f->next_slot * SLOT_DISTANCE);
-	if (n != SLOT_BYTES)
-		return n < 0 ? -errno : -ENOSPC;
+	r = write_whole(f->fd, slot, sizeof slot, (off_t)f->next_slot * SLOT_DISTANCE);
+	if (r != 0)
+		return r;
 	if (fsync(f->fd) != 0)
 		return -errno;
 	/* A new file is there after a crash only when its directory says so. The start that made it

@@ -269,6 +269,18 @@ class Foreign(Case):
             os.chmod(path, 0o700)
         self.welcome_again(node)
 
+    def test_under_a_limit_of_file_sizes(self) -> None:
+        """Danger: the operator is told of a full disk, and finds it empty."""
+        node = self.cluster[3]
+        node.kill()
+        os.rename(state_path(node), f"{node.state_dir}/kept")
+        done = subprocess.run(["prlimit", "--fsize=10", *node.command()], capture_output=True, text=True, timeout=60,
+                              check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("File too large", done.stderr)
+        os.rename(f"{node.state_dir}/kept", state_path(node))
+        self.welcome_again(node)
+
     def test_a_mark_that_cannot_be_looked_at(self) -> None:
         """Danger: an error passes for no mark, and a replaced node votes."""
         node = self.cluster[3]
