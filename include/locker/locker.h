@@ -110,8 +110,8 @@ enum locker_outcome {
 			       * blocked for up to its ttl. Never of EXTEND, RELEASE, UPDATE */
 	LOCKER_USAGE = 35,    /* this call makes no sense; nothing was sent */
 	LOCKER_LOST = 36,     /* the lock is not held any more, or never was */
-	LOCKER_MEMORY = 37,   /* no memory, file descriptor or randomness; nothing was sent */
-	LOCKER_CLOSED = 38,   /* the client was freed meanwhile; may or may not have taken effect */
+	LOCKER_MEMORY = 37, /* no memory, thread, file descriptor or randomness; nothing was sent */
+	LOCKER_CLOSED = 38, /* the client was freed meanwhile; may or may not have taken effect */
 };
 
 /* "HELD", and a sentence for people. Never NULL. */

@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 /* Shared by who asked and the thread that asks: the last of them frees it. */
@@ -64,7 +65,7 @@ static int start_thread(struct lookup *l)
 	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (r == 0)
 		(void)pthread_detach(thread);
-	return -r;
+	return r == 0 ? 0 : -ECHILD;
 }
 
 int lookup_start(const char *host, const char *port, int wake_fd, struct lookup **ret)
@@ -95,6 +96,13 @@ int lookup_start(const char *host, const char *port, int wake_fd, struct lookup 
 	}
 	*ret = l;
 	return 0;
+}
+
+const char *lookup_strerror(int r)
+{
+	return r == -ECHILD ? "no thread to look the name up: raise the limit of tasks (ulimit -u, "
+			      "pids.max), or give an address"
+			    : strerror(-r);
 }
 
 bool lookup_is_done(const struct lookup *l)

@@ -26,7 +26,7 @@ static const struct {
 		"no answer came in time; a lock is not yours, and may stay blocked for its lease"},
 	{LOCKER_USAGE, "USAGE", "this call makes no sense; nothing was sent"},
 	{LOCKER_LOST, "LOST", "the lock is not held, or not any more"},
-	{LOCKER_MEMORY, "MEMORY", "out of memory or file descriptors"},
+	{LOCKER_MEMORY, "MEMORY", "out of memory, threads or file descriptors"},
 	{LOCKER_CLOSED, "CLOSED", "the client or the lock was freed before an answer came"},
 };
 

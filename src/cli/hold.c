@@ -90,7 +90,8 @@ static void say(struct hold *h, const char *what, const char *why)
 
 static int fail_to_start(struct hold *h, int error)
 {
-	say(h, "not acquired", strerror(-error));
+	say(h, "not acquired",
+		error == -ENOMEM ? locker_outcome_sentence(LOCKER_MEMORY) : strerror(-error));
 	write_unsaid(h);
 	return STATUS_NOT_ACQUIRED;
 }

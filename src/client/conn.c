@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/lookup.h"
 #include "client/internal.h"
 
 enum {
@@ -483,8 +484,8 @@ void conn_connect(struct conn *conn)
 			conn_fail(conn, LOCKER_CONNECT, "%s", strerror(-r));
 			return;
 		}
-		if (r == -EMFILE || r == -ENFILE || r == -ENOMEM || r == -ENOBUFS) {
-			note_failure(conn, LOCKER_MEMORY, strerror(-r));
+		if (r == -EMFILE || r == -ENFILE || r == -ENOMEM || r == -ENOBUFS || r == -ECHILD) {
+			note_failure(conn, LOCKER_MEMORY, lookup_strerror(r));
 			conn->failure = LOCKER_MEMORY;
 			break;
 		}

@@ -18,8 +18,7 @@ static int look_up(const struct locker_client *c, struct node *node)
 	if (!address_split(copy, &host, &port))
 		return -EHOSTUNREACH;
 	node->fresh_until_ns = c->now_ns + FRESH_MS * NS_PER_MS;
-	int r = lookup_start(host, port, c->wake_fd, &node->lookup);
-	return r == -EAGAIN ? -ENOMEM : r;
+	return lookup_start(host, port, c->wake_fd, &node->lookup);
 }
 
 bool node_is_looked_up(const struct node *node)

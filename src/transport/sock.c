@@ -73,7 +73,7 @@ int sock_connect(const char *address, unsigned first, struct lookup **lookup, in
 		freeaddrinfo(found);
 	}
 	if (r < 0)
-		(void)snprintf(why, why_bytes, "%s", strerror(-r));
+		(void)snprintf(why, why_bytes, "%s", lookup_strerror(r));
 	return r;
 }
 

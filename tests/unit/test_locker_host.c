@@ -1,6 +1,9 @@
-/* What the program around liblocker may do to it: close its standard streams, run out of memory,
- * take signals. The test is linked with --wrap=malloc and --wrap=calloc. */
+/* What the program around liblocker may do to it: close its standard streams, run out of memory
+ * or threads, take signals. The test is linked with --wrap for malloc, calloc and pthread_create.
+ */
+#include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,8 +18,17 @@ void *__real_malloc(size_t bytes);
 void *__real_calloc(size_t n, size_t bytes);
 void *__wrap_malloc(size_t bytes);
 void *__wrap_calloc(size_t n, size_t bytes);
+int __real_pthread_create(
+	pthread_t *id, const pthread_attr_t *how, void *(*run)(void *), void *arg);
+int __wrap_pthread_create(
+	pthread_t *id, const pthread_attr_t *how, void *(*run)(void *), void *arg);
 
-static bool has_no_memory;
+static bool has_no_memory, has_no_threads;
+
+int __wrap_pthread_create(pthread_t *id, const pthread_attr_t *how, void *(*run)(void *), void *arg)
+{
+	return has_no_threads ? EAGAIN : __real_pthread_create(id, how, run, arg);
+}
 
 void *__wrap_malloc(size_t bytes)
 {
@@ -56,6 +68,23 @@ static void test_host_keeps_its_closed_streams(void **state)
 	world_settle(&world);
 	assert_int_equal(world.nodes[0].n_conns, 1);
 	assert_int_equal(locker_client_free(client), LOCKER_OK);
+}
+
+/* Danger: the operator gives a container more memory, when it lacks room for a task. */
+static void test_host_without_a_thread_for_a_name_says_so(void **state)
+{
+	const struct locker_command read = {.verb = LOCKER_READ, .key = locker_text("k")};
+	const struct locker_client_options options = {.nodes = "localhost:1", .own_loop = true};
+	struct locker_client *client = NULL;
+	struct locker_reply reply;
+
+	assert_int_equal(locker_client_new(&options, &client), LOCKER_OK);
+	has_no_threads = true;
+	enum locker_outcome outcome = locker_call(client, &read, &reply);
+	has_no_threads = false;
+	assert_int_equal(locker_client_free(client), LOCKER_OK);
+	assert_int_equal(outcome, LOCKER_MEMORY);
+	assert_non_null(strstr(reply.message, "pids.max), or give an address"));
 }
 
 /* Danger: the caller counts on the end of the lock, and it is extended for ever. */
@@ -167,6 +196,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_host_keeps_its_closed_streams),
+		TEST(test_host_without_a_thread_for_a_name_says_so),
 		TEST(test_host_without_memory_gives_its_lock_up),
 		TEST(test_host_without_memory_for_a_reply_hears_unknown),
 		TEST(test_host_without_memory_for_a_leader_asks_again),
