@@ -146,6 +146,8 @@ static void end_finish(struct shard_node *sn, struct end *e)
 static void ship(struct world *w, struct end *e)
 {
 	bool waits = e->on_way.len > 0;
+	if (w->opt->trace)
+		trace_frames(w, e->node, e->other, bytes_of(e->link.out.data, e->link.out.len));
 	CHECK(buf_append(&e->on_way, e->link.out.data, e->link.out.len) == 0);
 	e->link.out.len = 0;
 	if (!waits)
