@@ -152,6 +152,13 @@ static uint64_t aborts_of(const struct world *w, unsigned id)
 	return engine_counters(w->node[id].engine)->aborts;
 }
 
+/* A node may then take the queue owner for silent, and its waiter try by itself (protocol.md 2.9).
+ */
+static bool owner_may_seem_silent(const struct world *w)
+{
+	return 2 * (w->swarm.delay_ns + w->swarm.jitter_ns) > w->node[1].cfg.attempt_ms * MS / 4;
+}
+
 /* First come, first served over all nodes: on streams, where no message overtakes another, and
  * where who is called can come before he is passed over. Who has the lock gives it up at its own
  * node, or lets it end. A waiter whose attempt was refused in its turn may be overtaken
@@ -178,7 +185,8 @@ static void in_order(struct world *w, uint64_t round_ns)
 		uint64_t aborts = aborts_of(w, node[i]);
 		if (!is_served(w, i, w->now + lease_ns * 5 / 4 + 2 * SEC))
 			violation(w, RUN_STUCK, "lost waiter: client %u for key %u", i, k);
-		else if (i > 0 && !was_refused && w->client[i].token < w->client[i - 1].token)
+		else if (i > 0 && !was_refused && !owner_may_seem_silent(w) &&
+			 w->client[i].token < w->client[i - 1].token)
 			violation(w, RUN_STUCK, "order: key %u went to client %u before client %u",
 				k, i, i - 1);
 		else if (client_believes(w, &w->client[i]))
