@@ -158,7 +158,9 @@ static void check_value(
 		return;
 	for (unsigned o = 1; o <= w->nodes; o++) {
 		const struct node *n = &w->node[o];
-		bool counts = (n->up || n->fell_at >= whole_at) && is_master(w, o);
+		/* A master may come back with an old file, by which it is none. */
+		bool counts = n->fell_at >= whole_at ? is_master(w, o) || n->master_at >= whole_at
+						     : n->up && is_master(w, o);
 		if (counts &&
 			(n->shown_value[k] == value_of(l) || n->shown_value_since[k] >= whole_at))
 			return;
@@ -206,6 +208,8 @@ void copies_look(struct world *w, unsigned id)
 	CHECK(id <= NODES_MAX);
 	if (!w->copies)
 		return;
+	if (w->node[id].up && is_master(w, id))
+		w->node[id].master_at = w->now;
 	for (unsigned k = 0; k < w->keys; k++) {
 		look_at_master(w, id, k);
 		look_at_all(w, k);
