@@ -79,8 +79,28 @@ static bool meets_a_release(const struct history *h, const struct record *r)
 	return false;
 }
 
-static void add_done(const struct history *h, const struct record *r)
+/* A lease that is shorter than T_msg can end at one master before its TRYLOCK reaches another. An
+ * extension may keep the lock on that late vote, beside a NOTFOUND (protocol.md 4). */
+static bool misses_a_late_vote(const struct world *w, const struct record *r)
 {
+	uint32_t attempt_ms = w->node[1].cfg.attempt_ms;
+	if (r->outcome != OUT_NOTFOUND)
+		return false;
+	bool is_short = false;
+	for (const struct record *o = w->history.record; o < r; o++) {
+		if (o->outcome != OUT_OK || o->key != r->key)
+			continue;
+		if (o->end < r->begin && o->until > r->end)
+			return false;
+		is_short |= o->kind == OP_LOCK && o->value == client_first_value(r->value) &&
+			    o->ttl_ms < attempt_ms && r->begin < o->end + attempt_ms * MS;
+	}
+	return is_short;
+}
+
+static void add_done(const struct world *w, const struct record *r)
+{
+	const struct history *h = &w->history;
 	static const uint8_t kinds[] = {[OP_LOCK] = STEP_LOCK,
 		[OP_UPDATE] = STEP_UPDATE,
 		[OP_EXTEND] = STEP_EXTEND,
@@ -88,7 +108,8 @@ static void add_done(const struct history *h, const struct record *r)
 		[OP_READ_QUORUM] = STEP_READ};
 	if (r->kind == OP_READ_QUORUM && r->outcome == OUT_NULL) {
 		step_add(STEP_READ_NULL, r);
-	} else if (is_denial(r) && !may_misjudge_age(h, r) && !meets_a_release(h, r)) {
+	} else if (is_denial(r) && !may_misjudge_age(h, r) && !meets_a_release(h, r) &&
+		   !misses_a_late_vote(w, r)) {
 		step_add(STEP_DENIED, r)->token = 0;
 	} else if (r->outcome == OUT_OK && r->kind <= OP_READ_QUORUM && r->kind != OP_READ) {
 		struct step *p = step_add(kinds[r->kind], r);
@@ -350,7 +371,7 @@ uint32_t steps_of_key(const struct world *w, unsigned k, const struct step **ret
 	n_steps = 0;
 	for (uint32_t i = 0; i < w->history.records; i++)
 		if (w->history.record[i].key == k && !w->history.record[i].optional)
-			add_done(&w->history, &w->history.record[i]);
+			add_done(w, &w->history.record[i]);
 	add_maybes(w, k);
 	uint32_t end = n_steps;
 	add_ghosts(w, k);

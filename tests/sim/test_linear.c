@@ -126,6 +126,26 @@ static void not_found_and_then_read(bool bad)
 		op(OP_RELEASE, 1, OUT_OK, 10);
 }
 
+/* The first lease is over when the release ends, but the extension was answered before. */
+static void not_found_beside_an_extension(bool bad)
+{
+	world.node[1].cfg.attempt_ms = bad ? 40 : 200;
+	struct record *lock = op(OP_LOCK, 1, OUT_OK, 10);
+	lock->ttl_ms = 40;
+	lock->until = lock->begin + 40 * MS;
+	struct record *release = op(OP_RELEASE, 1, OUT_NOTFOUND, 0);
+	with_token(release, 10);
+	release->end += 100 * MS;
+	op(OP_EXTEND, 1, OUT_OK, 10);
+}
+
+static void not_found_after_an_extension(bool bad)
+{
+	not_found_beside_an_extension(false);
+	if (bad)
+		op(OP_UPDATE, 1, OUT_NOTFOUND, 0);
+}
+
 static void release_of_no_lock(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 5)->until = 0;
@@ -244,6 +264,8 @@ int main(void)
 		TWINS(quick_release_finds_no_lock),
 		TWINS(release_beside_a_suspend_finds_no_lock),
 		TWINS(not_found_and_then_read),
+		TWINS(not_found_beside_an_extension),
+		TWINS(not_found_after_an_extension),
 		TWINS(release_of_no_lock),
 		TWINS(invented_value),
 		TWINS(value_of_the_instance_before),
