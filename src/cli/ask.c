@@ -37,7 +37,8 @@ struct locker_client *client_open(
 		}
 	}
 	if (outcome == LOCKER_MEMORY) {
-		*ret_status = report_failure(o, STATUS_UNSURE, "error", bytes_str("out of memory"));
+		*ret_status = report_failure(
+			o, STATUS_UNSURE, "error", bytes_str(locker_outcome_sentence(outcome)));
 		return NULL;
 	}
 	(void)snprintf(why, sizeof why,

@@ -101,6 +101,7 @@ int observe_program(const struct options *o, int n, char **words)
 	(void)locker_client_free(c);
 	errno = write_error;
 	if (outcome == LOCKER_MEMORY)
-		return report_failure(o, STATUS_UNSURE, "error", bytes_str("out of memory"));
+		return report_failure(
+			o, STATUS_UNSURE, "error", bytes_str(locker_outcome_sentence(outcome)));
 	return outcome == LOCKER_OK ? STATUS_UNSURE : usage_error("a name has 1 to 512 bytes");
 }

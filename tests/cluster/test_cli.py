@@ -615,6 +615,14 @@ class Top(TestCase):
 
 
 class Failures(TestCase):
+    def test_without_file_descriptors(self) -> None:
+        """Danger: the operator is told of memory alone, and finds enough of it."""
+        done = subprocess.run(["prlimit", "--nofile=4", LOCKER_CLI, "--node", free_address(), "holder", "k"],
+                              capture_output=True, text=True, timeout=60, check=False,
+                              env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"})  # that check needs descriptors
+        self.assertEqual(done.returncode, UNSURE, done.stderr)
+        self.assertIn("file descriptors", done.stderr)
+
     def test_no_quorum(self):
         with Cluster(3, attempt_time=500) as cluster:
             cluster[2].kill()
