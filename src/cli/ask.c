@@ -141,6 +141,11 @@ enum status reply_report(const struct options *o, const struct reply *r)
 		return report_failure(o, STATUS_UNREACHABLE,
 			outcome == LOCKER_REFUSED ? "refused" : "unreachable", bytes_str(text));
 	}
+	if (outcome == LOCKER_MEMORY) {
+		(void)snprintf(
+			text, sizeof text, "%s; the command was not sent", r->answer->message);
+		return report_failure(o, STATUS_UNSURE, "error", bytes_str(text));
+	}
 	(void)snprintf(
 		text, sizeof text, "%s; it is unknown whether it took effect", r->answer->message);
 	return report_failure(o, STATUS_UNSURE, "unknown", bytes_str(text));
