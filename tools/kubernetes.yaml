@@ -15,6 +15,9 @@
 # Secret as well (src/server/security.md begins with that), and take the # off the lines that name them. The page at
 # 7701 shows locks to anybody.
 #
+# Memory has no limit. To set one, take the # off both `limits` and --max-memory: with the limit alone, one client can
+# have all nodes killed. Choose more than running nodes hold, or they do not vote after their restart.
+#
 # Where nodes run that have no secret yet, add --peer-tls=allow to args, and take it out when all have restarted.
 ---
 apiVersion: v1
@@ -106,6 +109,7 @@ spec:
             - --http=0.0.0.0:7701
             - --threads=2
             - --pin=off
+            # - --max-memory=300M
             # Take this out before you delete a volume while the cluster holds locks.
             - --new-cluster
           ports:
@@ -122,6 +126,7 @@ spec:
             failureThreshold: 6
           resources:
             requests: {cpu: 100m, memory: 128Mi}
+            # limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

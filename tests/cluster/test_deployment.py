@@ -290,6 +290,15 @@ class Kubernetes(MachinesCase):
         self.assertTrue(any("--tls-key" in word for word in self.pods()["args"]))
         self.serve([10, 11, 12])
 
+    def test_its_memory_limit_holds_a_full_table(self) -> None:
+        """Danger: one client has all nodes killed. lockerd(8) gives the sum, under --max-memory."""
+        text = re.sub(r"(?m)^( +)# (- --max-memory|limits:)", r"\1\2", text_of("kubernetes.yaml"))
+        pods = self.manifest(self.write("limited.yaml", text))["StatefulSet"][0]["spec"]
+        container = pods["template"]["spec"]["containers"][0]
+        options = dict(word.split("=", 1) for word in container["args"] if "=" in word)
+        needed_mib = 30 * int(options["--threads"]) + 3 * int(options["--max-memory"].removesuffix("M"))
+        self.assertLess(needed_mib, 1024 * int(container["resources"]["limits"]["memory"].removesuffix("Gi")))
+
     def test_probes(self):
         if not os.path.isdir(os.path.join(TOP, "src/http")):
             self.skipTest("this lockerd has no HTTP port yet")
