@@ -290,8 +290,10 @@ static void check_maxn(struct world *w, unsigned id)
 /* After a tick: everything of this node. */
 void check_node(struct world *w, unsigned id)
 {
-	const struct node *n = &w->node[id];
+	struct node *n = &w->node[id];
 	uint64_t entries = n->release->view.entries(n->engine);
+	if (w->shard_level && n->engine->silence.n_silent != 0)
+		n->silence_at = w->now;
 	if (w->opt->observers)
 		n->release->engine.validate(n->engine);
 	check_maxn(w, id);

@@ -152,11 +152,12 @@ static uint64_t aborts_of(const struct world *w, unsigned id)
 	return engine_counters(w->node[id].engine)->aborts;
 }
 
-/* A node may then take the queue owner for silent, and its waiter try by itself (protocol.md 2.9).
- */
-static bool owner_may_seem_silent(const struct world *w)
+/* Where round trips are long, a node may take the queue owner for silent, and its waiter try by
+ * itself (protocol.md 2.9). True if node @id has taken a master for silent there since @then. */
+static bool may_overtake(const struct world *w, unsigned id, uint64_t then)
 {
-	return 2 * (w->swarm.delay_ns + w->swarm.jitter_ns) > w->node[1].cfg.attempt_ms * MS / 4;
+	uint64_t round_trip_ns = 2 * (w->swarm.delay_ns + w->swarm.jitter_ns);
+	return round_trip_ns > w->node[1].cfg.attempt_ms * MS / 4 && w->node[id].silence_at >= then;
 }
 
 /* First come, first served over all nodes: on streams, where no message overtakes another, and
@@ -166,6 +167,7 @@ static bool owner_may_seem_silent(const struct world *w)
 static void in_order(struct world *w, uint64_t round_ns)
 {
 	unsigned node[6] = {0};
+	uint64_t asked_at[6] = {0};
 	unsigned k = (unsigned)below(w, w->keys), n = w->clients < 6 ? w->clients : 6;
 	/* Places are of hybrid clocks, which differ until the next heartbeat. */
 	uint64_t gap_ns = HEARTBEAT_MS * MS + round_ns / 4, lease_ns = probe_longest_ms(w) * MS;
@@ -174,6 +176,7 @@ static void in_order(struct world *w, uint64_t round_ns)
 		return;
 	for (unsigned i = 0; i < n && !w->over; i++) {
 		node[i] = 1 + (unsigned)below(w, w->nodes);
+		asked_at[i] = w->now;
 		probe_lock(w, i, node[i], k, 60000, probe_longest_ms(w));
 		run_for(w, gap_ns);
 		probe_extend(
@@ -185,7 +188,7 @@ static void in_order(struct world *w, uint64_t round_ns)
 		uint64_t aborts = aborts_of(w, node[i]);
 		if (!is_served(w, i, w->now + lease_ns * 5 / 4 + 2 * SEC))
 			violation(w, RUN_STUCK, "lost waiter: client %u for key %u", i, k);
-		else if (i > 0 && !was_refused && !owner_may_seem_silent(w) &&
+		else if (i > 0 && !was_refused && !may_overtake(w, node[i], asked_at[i]) &&
 			 w->client[i].token < w->client[i - 1].token)
 			violation(w, RUN_STUCK, "order: key %u went to client %u before client %u",
 				k, i, i - 1);
