@@ -136,15 +136,11 @@ enum status reply_report(const struct options *o, const struct reply *r)
 	if (outcome == LOCKER_USAGE || outcome == LOCKER_LIMIT)
 		return report_failure(
 			o, STATUS_USAGE, "error", bytes_str("the command is too large"));
-	if (outcome == LOCKER_CONNECT || outcome == LOCKER_PROTOCOL || outcome == LOCKER_REFUSED) {
+	if (outcome == LOCKER_CONNECT || outcome == LOCKER_PROTOCOL || outcome == LOCKER_REFUSED ||
+		outcome == LOCKER_MEMORY) {
 		(void)snprintf(text, sizeof text, "cannot connect: %s", r->answer->message);
 		return report_failure(o, STATUS_UNREACHABLE,
 			outcome == LOCKER_REFUSED ? "refused" : "unreachable", bytes_str(text));
-	}
-	if (outcome == LOCKER_MEMORY) {
-		(void)snprintf(
-			text, sizeof text, "%s; the command was not sent", r->answer->message);
-		return report_failure(o, STATUS_UNSURE, "error", bytes_str(text));
 	}
 	(void)snprintf(
 		text, sizeof text, "%s; it is unknown whether it took effect", r->answer->message);

@@ -637,7 +637,8 @@ enum status change_run(const struct options *o, int n, char **words)
 		status = preview(o, &w, c, &view, talk);
 		if (status == STATUS_DONE)
 			status = carry_out(o, &w, c, r.answer->node, view.max_lease_ms, talk);
-	} else if (r.answer->outcome == LOCKER_CONNECT || r.answer->outcome == LOCKER_PROTOCOL) {
+	} else if (r.answer->outcome == LOCKER_CONNECT || r.answer->outcome == LOCKER_PROTOCOL ||
+		   r.answer->outcome == LOCKER_MEMORY) {
 		status = reply_report(o, &r);
 	} else {
 		snprintf(text, sizeof text, "no answer to NODES: %s; nothing was changed",

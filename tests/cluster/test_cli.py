@@ -617,19 +617,21 @@ class Top(TestCase):
 class Failures(TestCase):
     def test_without_file_descriptors(self) -> None:
         """Danger: the operator is told of memory alone, and finds enough of it."""
-        self.assertIn("file descriptors", self.complaint_with_descriptors(4, "holder", "k"))
-        self.assertIn("file descriptors", self.complaint_with_descriptors(4, "observe", "k"))
+        self.assertIn("file descriptors", self.complaint_with_descriptors(4, UNSURE, "holder", "k"))
+        self.assertIn("file descriptors", self.complaint_with_descriptors(4, UNSURE, "observe", "k"))
 
     def test_without_a_descriptor_for_the_socket(self) -> None:
-        """Danger: the operator looks for a lock that was never asked for."""
-        complaint = self.complaint_with_descriptors(5, "lock", "k", "v", "5s")
-        self.assertIn("Too many open files; the command was not sent", complaint)
+        """Danger: the operator looks for a lock that was never asked for, or a script misses the status 4."""
+        for words in (("lock", "k", "v", "5s"), ("nodes", "set", "--masters", "1")):
+            with self.subTest(words):
+                self.assertRegex(self.complaint_with_descriptors(5, UNREACHABLE, *words),
+                                 "cannot connect: .*Too many open files")
 
-    def complaint_with_descriptors(self, limit: int, *words: str) -> str:
+    def complaint_with_descriptors(self, limit: int, status: int, *words: str) -> str:
         done = subprocess.run(["prlimit", f"--nofile={limit}", LOCKER_CLI, "--node", free_address(), *words],
                               capture_output=True, text=True, timeout=60, check=False,
                               env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"})  # that check needs descriptors
-        self.assertEqual(done.returncode, UNSURE, done.stderr)
+        self.assertEqual(done.returncode, status, done.stderr)
         return done.stderr
 
     def test_no_quorum(self):
