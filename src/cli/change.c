@@ -461,7 +461,7 @@ static enum status report_end(const struct options *o, struct locker_client *wat
 			fputs("null", stdout);
 		puts("}");
 	} else if (known) {
-		cluster_view_print(stdout, &c);
+		(void)cluster_view_print(stdout, &c);
 	} else {
 		puts("done");
 	}

@@ -80,7 +80,8 @@ static void report_null(const struct options *o, const struct command *c)
 		fprintf(stderr, "locker: %s\n", c->null_means ? c->null_means : "nothing");
 }
 
-static void report_value(
+/* False: a part is missing, for lack of memory. */
+static bool report_value(
 	const struct options *o, const struct command *c, const struct resp_value *v, bool refused)
 {
 	static struct cluster_view cluster;
@@ -90,7 +91,7 @@ static void report_value(
 		json_value(stdout, v);
 		puts("}");
 	} else if (strcmp(c->name, "nodes") == 0 && cluster_view_take(&cluster, v)) {
-		cluster_view_print(stdout, &cluster);
+		return cluster_view_print(stdout, &cluster);
 	} else if (v->type == RESP_VERBATIM || strcmp(c->name, "info") == 0) {
 		for (size_t i = 0; i < v->str.len; i++) {
 			if (v->str.p[i] != '\r')
@@ -102,6 +103,7 @@ static void report_value(
 	} else {
 		plain_value(stdout, v);
 	}
+	return true;
 }
 
 /* What the reply promises counts from when the command was sent. */
@@ -135,7 +137,8 @@ static int report(const struct options *o, const struct command *c, const struct
 	}
 	bool refused = c->zero_is_refusal && r->value->type == RESP_INT && r->value->num == 0;
 	take_age(r->value, r->answer->age_ms);
-	report_value(o, c, r->value, refused);
+	if (!report_value(o, c, r->value, refused))
+		return STATUS_UNSURE;
 	return refused ? STATUS_REFUSED : STATUS_DONE;
 }
 

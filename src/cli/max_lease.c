@@ -72,7 +72,7 @@ static void warn_of_more(
 	(void)fputs("locker: warning: the members have changed, too: any change may finish a step "
 		    "that had failed halfway. Check them before you restart a node:\n",
 		stderr);
-	cluster_view_print(stderr, now);
+	(void)cluster_view_print(stderr, now);
 }
 
 enum status max_lease_run(const struct options *o, int n, char **words)

@@ -130,7 +130,7 @@ static void add_row(struct table *t, const struct cluster_view *c, const struct 
 		table_cell(t, "%s", n->links == 0 ? "-" : n->tls == n->links ? "yes" : "no");
 }
 
-static void print_table(FILE *f, const struct cluster_view *c)
+static bool print_table(FILE *f, const struct cluster_view *c)
 {
 	static const struct column columns[] = {{"id", true}, {"address", false}, {"role", false},
 		{"state", false}, {"epoch", true}, {"in sync", true}, {"lag", true},
@@ -142,8 +142,9 @@ static void print_table(FILE *f, const struct cluster_view *c)
 		&t, columns, sizeof columns / sizeof *columns - !knows_versions(c) - !shows_tls(c));
 	for (int i = 0; i < c->n_nodes; i++)
 		add_row(&t, c, &c->nodes[i]);
-	table_show(&t, f);
+	bool is_shown = table_show(&t, f);
 	table_close(&t);
+	return is_shown;
 }
 
 bool cluster_view_warn_begun(FILE *f, const struct cluster_view *c)
@@ -158,11 +159,11 @@ bool cluster_view_warn_begun(FILE *f, const struct cluster_view *c)
 	return true;
 }
 
-void cluster_view_print(FILE *f, const struct cluster_view *c)
+bool cluster_view_print(FILE *f, const struct cluster_view *c)
 {
 	fprintf(f, "epoch %" PRId64 ", quorum %" PRId64 " of %u master%s, %" PRId64 " slots\n\n",
 		c->epoch, c->quorum, c->n_masters, c->n_masters == 1 ? "" : "s", c->slots);
-	print_table(f, c);
+	bool is_whole = print_table(f, c);
 	for (int i = 0; i < c->n_nodes; i++) {
 		char left[DURATION_TEXT_BYTES];
 
@@ -182,4 +183,5 @@ void cluster_view_print(FILE *f, const struct cluster_view *c)
 	else if (*c->begun)
 		fputc('\n', f);
 	(void)cluster_view_warn_begun(f, c);
+	return is_whole;
 }

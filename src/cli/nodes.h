@@ -40,8 +40,8 @@ struct cluster_view {
  * printable ASCII becomes '?'. */
 bool cluster_view_take(struct cluster_view *ret, const struct resp_value *reply);
 /* A line about the cluster, a table of its nodes, and lines about the change that runs, about
- * how long a start takes yet, and about late nodes. */
-void cluster_view_print(FILE *f, const struct cluster_view *c);
+ * how long a start takes yet, and about late nodes. False: no memory for the table. */
+bool cluster_view_print(FILE *f, const struct cluster_view *c);
 /* Warn of a step that is begun. False: there is none. */
 bool cluster_view_warn_begun(FILE *f, const struct cluster_view *c);
 bool cluster_view_same_members(const struct cluster_view *a, const struct cluster_view *b);

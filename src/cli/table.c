@@ -93,10 +93,13 @@ bool table_print(struct table *t, FILE *f)
 	return true;
 }
 
-void table_show(struct table *t, FILE *f)
+bool table_show(struct table *t, FILE *f)
 {
-	if (!table_print(t, f))
+	bool is_shown = table_print(t, f);
+
+	if (!is_shown)
 		fputs("(out of memory: a table is missing here)\n", f);
+	return is_shown;
 }
 
 void table_close(struct table *t)

@@ -30,6 +30,6 @@ void table_open(struct table *t, const struct column *columns, unsigned n);
 void table_cell(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* All rows since the last call, the head before the first. False: out of memory. */
 bool table_print(struct table *t, FILE *f);
-/* The same, or a line that says that it is missing. */
-void table_show(struct table *t, FILE *f);
+/* The same, or a line that says that it is missing. Then false. */
+bool table_show(struct table *t, FILE *f);
 void table_close(struct table *t);

@@ -68,15 +68,16 @@ static bool show(struct top *t)
 	FILE *f = memory_text_open(&t->text);
 	if (!f)
 		return lacks_memory(t);
+	bool is_whole = true;
 	watch_lock(t->nodes);
 	if (t->o->json)
 		top_json(f, t->nodes);
 	else
-		top_text(f, t->nodes, t->on_screen ? screen_rows() : 0,
+		is_whole = top_text(f, t->nodes, t->on_screen ? screen_rows() : 0,
 			t->on_screen ? screen_room() : 0);
 	t->nobody = !top_anybody(t->nodes);
 	watch_unlock(t->nodes);
-	if (!memory_text_close(f))
+	if (!memory_text_close(f) || !is_whole)
 		return lacks_memory(t);
 	if (t->on_screen)
 		return screen_draw((const char *)t->text.data, t->text.len);
@@ -179,7 +180,7 @@ int top_program(const struct options *o, int n, char **words)
 	if (t.no_memory)
 		r = -ENOMEM;
 	if (r < 0) {
-		fprintf(stderr, "locker: %s\n", strerror(-r));
+		fprintf(stderr, "locker: %s\n", r == -EAGAIN ? "out of threads" : strerror(-r));
 		return STATUS_UNSURE;
 	}
 	return t.once && t.nobody ? STATUS_UNREACHABLE : STATUS_DONE;

@@ -201,7 +201,7 @@ static void cell_gauge(struct table *t, int64_t v)
 		table_cell(t, "%" PRId64, v);
 }
 
-static void print_nodes(FILE *f, const struct row *rows, unsigned n, unsigned room)
+static bool print_nodes(FILE *f, const struct row *rows, unsigned n, unsigned room)
 {
 	/* A narrow terminal leaves out what comes last. */
 	static const struct column columns[] = {{"id", true}, {"address", false}, {"role", false},
@@ -227,8 +227,9 @@ static void print_nodes(FILE *f, const struct row *rows, unsigned n, unsigned ro
 		cell_gauge(&t, told ? told->waiters : -1);
 		cell_gauge(&t, told ? told->clients : -1);
 	}
-	table_show(&t, f);
+	bool is_shown = table_show(&t, f);
 	table_close(&t);
+	return is_shown;
 }
 
 static unsigned print_silent(FILE *f, const struct watched *all)
@@ -336,7 +337,7 @@ static unsigned print_change(FILE *f, const struct row *rows, unsigned n, bool r
 	return accepted != NULL;
 }
 
-static void print_hottest(FILE *f, const struct watched *all, bool lines, unsigned max)
+static bool print_hottest(FILE *f, const struct watched *all, bool lines, unsigned max)
 {
 	static const struct column of_keys[] = {{"ops/s", true}, {"hot keys", false}};
 	static const struct column of_lines[] = {{"waiters", true}, {"longest lines", false}};
@@ -356,11 +357,12 @@ static void print_hottest(FILE *f, const struct watched *all, bool lines, unsign
 		table_cell(&t, "%s", "");
 	}
 	fputc('\n', f);
-	table_show(&t, f);
+	bool is_shown = table_show(&t, f);
 	table_close(&t);
+	return is_shown;
 }
 
-void top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
+bool top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
 {
 	static struct row nodes[NODE_ID_MAX];
 	const struct told *best = best_informed(all);
@@ -372,8 +374,8 @@ void top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
 			best->cluster, best->view.epoch, best->view.quorum, best->view.n_masters,
 			best->view.n_masters == 1 ? "" : "s");
 	fputs(best ? "\n\n" : "  no node answers\n\n", f);
-	if (n > 0)
-		print_nodes(f, nodes, n, room);
+	if (n > 0 && !print_nodes(f, nodes, n, room))
+		return false;
 	/* Two heads, and a blank before each. */
 	unsigned used = 2 + 1 + n + print_silent(f, all) + 4;
 	used += print_warnings(f, nodes, n, rows > 0);
@@ -384,10 +386,7 @@ void top_text(FILE *f, const struct watched *all, unsigned rows, unsigned room)
 	if (rows > 0 && used + 2 * KEYS_SHOWN > rows)
 		max = rows > used ? (rows - used) / 2 : 0;
 	max = max < KEYS_SHOWN_LEAST ? KEYS_SHOWN_LEAST : max;
-	if (best) {
-		print_hottest(f, all, false, max);
-		print_hottest(f, all, true, max);
-	}
+	return !best || (print_hottest(f, all, false, max) && print_hottest(f, all, true, max));
 }
 
 /* ---- for machines ---- */

@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -15,7 +16,7 @@ static void assert_shown(struct table *t, const char *text)
 	struct buf shown = {0};
 	FILE *f = memory_text_open(&shown);
 
-	table_show(t, f);
+	assert_int_equal(table_show(t, f), !strstr(text, "out of memory"));
 	(void)fputc('\0', f);
 	assert_true(memory_text_close(f));
 	assert_string_equal((const char *)shown.data, text);
