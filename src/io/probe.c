@@ -45,6 +45,20 @@ static int forbidden(int err, char *why, size_t why_bytes)
 	return err;
 }
 
+static bool is_shortage(int err)
+{
+	return err == -ENOMEM || err == -EMFILE || err == -ENFILE;
+}
+
+static int shortage(int err, char *why, size_t why_bytes)
+{
+	(void)snprintf(why, why_bytes,
+		"io_uring cannot be tried (%s): raise the limits of memory and open files "
+		"(ulimit -a)",
+		strerror(-err));
+	return err;
+}
+
 static int check_ops(struct ring *ring, char *why, size_t why_bytes)
 {
 	struct io_uring_probe *probe = calloc(1, sizeof *probe + OPS_MAX * sizeof probe->ops[0]);
@@ -53,6 +67,8 @@ static int check_ops(struct ring *ring, char *why, size_t why_bytes)
 		free(probe);
 		if (is_forbidden(err))
 			return forbidden(err, why, why_bytes);
+		if (is_shortage(err))
+			return shortage(err, why, why_bytes);
 		(void)snprintf(why, why_bytes,
 			"this kernel's io_uring cannot list its operations (%s): "
 			"use Linux 6.1 or later",
@@ -111,6 +127,8 @@ static int self_test(struct ring *ring, char *why, size_t why_bytes)
 	buffers_fini(&buffers);
 	if (is_forbidden(err)) {
 		(void)forbidden(err, why, why_bytes);
+	} else if (is_shortage(err)) {
+		(void)shortage(err, why, why_bytes);
 	} else if (err != 0) {
 		(void)snprintf(why, why_bytes,
 			"this kernel's io_uring cannot receive into provided "

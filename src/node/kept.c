@@ -44,9 +44,10 @@ bool kept_save(const struct node *n, uint64_t *ret_entries)
 		r = lease_file_finish(&file);
 	}
 	if (r != 0)
-		log_warn("cannot save the leases that this node holds in %s/node-%u.leases: %s; "
-			 "make room on its disk, or let this user write it",
-			n->cfg.state_dir, n->self.node, strerror(-r));
+		log_warn("cannot save the leases that this node holds in %s/node-%u.leases: %s; %s",
+			n->cfg.state_dir, n->self.node, strerror(-r),
+			r == -ENOMEM ? "give this node more memory"
+				     : "make room on its disk, or let this user write it");
 	*ret_entries = file.entries;
 	return r == 0;
 }
