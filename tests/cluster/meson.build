@@ -10,6 +10,11 @@ library_programs += executable('holders',
     dependencies: [liblocker_dep])
 library_programs += shared_module('hung_disk', 'hung_disk.c', name_prefix: '', dependencies: dependency('dl'),
     override_options: ['b_sanitize=none'])
+wraps = '-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=aligned_alloc,--wrap=strdup,--wrap=pthread_create'
+foreach t : [[locker, [liblocker_inside_dep, acl_dep]], [lockerd, [http_dep, liblockernode_inside_dep]]]
+    library_programs += executable('scarce_' + t[0].name(), 'scarce.c', dependencies: [t[1], threads],
+        objects: t[0].extract_all_objects(recursive: false), link_args: [static_sanitizers, wraps])
+endforeach
 # Somebody else's client; without it its tests are skipped.
 hiredis = dependency('hiredis', required: false)
 if hiredis.found()
@@ -40,6 +45,7 @@ foreach t : [
     ['single_faults', 360, true],
     ['bad_input', 360, true],
     ['cli', 360, true],
+    ['scarce', 360, true],
     ['failures', 360, true],
     ['addresses', 360, true],
     ['users', 360, true],
