@@ -1,14 +1,38 @@
 #!/usr/bin/env python3
 """`locker elect` and `locker observe`."""
+import contextlib
 import json
 import os
+import re
+import select
 import signal
 import socket
 import subprocess
 from collections.abc import Callable
 
-from harness import LOCKER_CLI, Cluster, TestCase, eventually, main
+from harness import LOCKER_CLI, Cluster, Node, TestCase, eventually, main
 from test_run import Diary, Runs
+
+
+def swallow_grant(listener: socket.socket, node: Node) -> int:
+    """Stands in for `node` until it grants a lock, and is gone then. The token that nobody has heard."""
+    other_end: dict[socket.socket, socket.socket] = {}
+    with contextlib.ExitStack() as sockets:
+        sockets.enter_context(listener)
+        while ready := select.select([listener, *other_end], [], [], 30)[0]:
+            if ready[0] is listener:
+                near = sockets.enter_context(listener.accept()[0])
+                far = sockets.enter_context(node.client()).sock
+                other_end.update({near: far, far: near})
+                continue
+            data = ready[0].recv(65536)
+            if grant := re.search(rb"token\r\n:(\d+)\r\n", data):
+                return int(grant[1])
+            if data:
+                other_end[ready[0]].sendall(data)
+            else:
+                del other_end[other_end.pop(ready[0])]
+    raise AssertionError("no grant has come")
 
 
 class Elections(Runs, TestCase):
@@ -68,6 +92,26 @@ class Elections(Runs, TestCase):
         for process in (observer, plain):
             process.send_signal(signal.SIGINT)
             self.assertRun(self.end(process), -signal.SIGINT)
+
+    def tokens_around_a_lost_grant(self, *words: str) -> tuple[int, int]:
+        """That of the grant, and that with which the candidate leads."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        nodes = f"127.0.0.1:{listener.getsockname()[1]},{self.cluster[2].address}"
+        process = self.spawn("elect", self.key, *words, "--", "printenv", "LOCKER_TOKEN", nodes=nodes)
+        lost = swallow_grant(listener, self.cluster[1])
+        done = self.end(process)
+        self.assertRun(done, 0)
+        return lost, int(done[1])
+
+    def test_a_lost_grant_is_taken_up(self) -> None:
+        """Danger: nobody leads for a whole lease."""
+        lost, led = self.tokens_around_a_lost_grant("--ttl", "30s")
+        self.assertEqual(led, lost)
+
+    def test_a_lost_grant_runs_out_if_the_id_was_given(self) -> None:
+        """Danger: two candidates with one id both take the lock for their own."""
+        lost, led = self.tokens_around_a_lost_grant("--ttl", "3s", "--id", "a")
+        self.assertGreater(led, lost)
 
     def test_ends_with_its_command(self) -> None:
         self.assertRun(self.end(self.spawn("elect", self.key, "--", "sh", "-c", "exit 6")), 6)

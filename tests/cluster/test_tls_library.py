@@ -350,9 +350,11 @@ class Kept(Tls):
         with cluster[2].client() as client:
             token = as_map(eventually(lambda: client.cmd("HOLDER", self.key), "one leads"))[b"token"]
             name = client.cmd("READ", self.key).decode()[0]
+            leader = leaders.pop("ab".index(name))
+            self.assertEqual(leader.stdout.readline(), "leads\n")  # node 2 may know it before the leader does
             cluster[1].kill()
             self.assertExtended(client, token, 6)
-            leaders.pop("ab".index(name)).kill()
+            leader.kill()
             self.assertEqual(leaders[0].stdout.readline(), "leads\n")
             self.assertGreater(as_map(client.cmd("HOLDER", self.key, "QUORUM"))[b"token"], token)
         cluster.close()
