@@ -85,8 +85,7 @@ class Commands(ClusterCase):
         self.assertGranted(self.connect().cmd("LOCK", "listed", "v", 60000))
         self.assert_shown("listed", "list", "listed")
         self.assert_shown("master +active", "nodes")
-        self.assert_shown("(?s)address +role.*hot keys.*longest lines|no node answers",
-                          "top", "--once", "--interval", "100ms")
+        self.assert_shown("(?s)address +role.*hot keys.*longest lines", "top", "--once", "--interval", "100ms")
 
     def assert_shown(self, pattern: str, *words: str) -> None:
         for run in self.sweep(lambda _: list(words)):
@@ -150,6 +149,16 @@ class Restarts(TestCase):
                     self.assertRegex(log.splitlines()[-1], CAUSE)
                 served += status == 0
             self.assertGreater(served, 10)
+
+    def test_too_few_descriptors_are_not_blamed_on_the_kernel(self) -> None:
+        cluster = Cluster(1, start=False, io="auto")
+        self.addCleanup(cluster.abandon)
+        node = cluster[1]
+        node.env = {"ASAN_OPTIONS": "detect_leaks=0"}  # that check needs descriptors
+        for limit in range(4, 10):
+            node.spawn(prefix=("prlimit", f"--nofile={limit}"))
+            self.assertNotEqual(node.wait_exit(), 0)
+            self.assertNotRegex(node.log(), "open files.*Linux 6")
 
 
 if __name__ == "__main__":
