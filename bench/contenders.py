@@ -53,9 +53,10 @@ class Contender:
             servers.stop(nodes)
 
 
-def start_lockers(n, core, io="auto", tls=False, program=servers.LOCKERD, threads=1):
+def start_lockers(n, core, io=None, tls=False, program=servers.LOCKERD, threads=1):
+    backend = ["--io", io] if io else []  # the first release lacks this option
     return servers.start_lockers(n, core=core, tls=tls, program=program, options=[
-        "--max-leases", 16000000, "--max-lease", TTL_MS, "--io", io, "--threads", threads])
+        "--max-leases", 16000000, "--max-lease", TTL_MS, "--threads", threads, *backend])
 
 
 def start_lockers_on_epoll(n, core):

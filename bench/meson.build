@@ -7,7 +7,7 @@ load_deps = [io_dep, tls_dep, wire_dep, base_dep, threads, libm]
 locker_bench = executable('locker-bench', generator, load, 'workloads.c',
     dependencies: load_deps, include_directories: inc, install: true)
 
-executable('floor-server', 'floor_server.c', 'loop.c',
+floor_server = executable('floor-server', 'floor_server.c', 'loop.c',
     dependencies: [io_dep, base_dep], include_directories: inc)
 
 executable('engine_bench', 'engine_bench.c',

@@ -21,11 +21,11 @@ def memory_folder(name):
     return path
 
 
-def start_floor(n, core):
+def start_floor(n, core, program=BUILD / "bench/floor-server"):
     ports = free_ports(2 * n)
     peers = [f"127.0.0.1:{port}" for port in ports[n:]]
     nodes = [Server("floor-server", ports[i], [
-        BUILD / "bench/floor-server", f"127.0.0.1:{ports[i]}", *([i, *peers] if n > 1 else [])],
+        program, f"127.0.0.1:{ports[i]}", *([i, *peers] if n > 1 else [])],
         core) for i in range(n)]
     for node in nodes:
         node.wait_until(["PING"], lambda r: r == "+OK")

@@ -98,7 +98,8 @@ foreach t : [
     name = 'cluster_' + t[0] + (classes == [] ? '' : '_' + classes[0].to_lower())
     test(name, python, args: [files('test_' + t[0] + '.py')] + classes, suite: 'cluster',
         timeout: t[1], is_parallel: t[2],
-        depends: [lockerd, locker, locker_bench, library_programs, examples, election_crowd, login_crowd],
+        depends: [lockerd, locker, locker_bench, floor_server, library_programs, examples, election_crowd,
+                  login_crowd],
         env: {'LOCKERD': lockerd.full_path(), 'LOCKER_CLI': locker.full_path(),
               'LOCKER_BENCH': locker_bench.full_path(),
               'LIBRARY_PROGRAMS': meson.current_build_dir(), 'EXAMPLES': examples_dir,

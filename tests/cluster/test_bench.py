@@ -202,6 +202,13 @@ class Turns(unittest.TestCase):
         self.assertEqual(first[1], 1)
         self.assertAlmostEqual(second[1], second[0] / first[0], delta=0.002)
 
+    def test_a_floor_is_started_by_its_path(self) -> None:
+        floor = os.path.join(os.path.dirname(LOCKER_BENCH), "floor-server")
+        done = self.turns("--workload", "cycle", "--pipeline", "1", floor)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(f"| {floor} |", done.stdout)
+        self.assertIn("holds no leases", self.turns("--workload", "extend", floor).stderr)
+
     def test_compare_divides_ours_by_theirs_whichever_begins(self) -> None:
         with mock.patch.object(sys, "path", [BENCH, *sys.path]):
             duels = importlib.import_module("duels")
