@@ -2,6 +2,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -119,6 +120,20 @@ static void start_node(struct fixture *f, unsigned id)
 	n->time.wall_us = f->wall_us + f->now_ns / 1000;
 	n->engine = engine_init(&n->cfg, &n->time, n->memory, n->memory_bytes);
 	n->down = n->paused = false;
+}
+
+void fixture_next_key_of_slot(
+	const struct fixture *f, unsigned slot, unsigned *i, char key[FIXTURE_KEY_BYTES])
+{
+	do {
+		(void)snprintf(key, FIXTURE_KEY_BYTES, "k%u", (*i)++);
+	} while (hash_slot(hash_bytes(bytes_str(key)), f->node[1].cfg.slots) != slot);
+}
+
+void fixture_key_of_slot(const struct fixture *f, unsigned slot, char key[FIXTURE_KEY_BYTES])
+{
+	unsigned i = 0;
+	fixture_next_key_of_slot(f, slot, &i, key);
 }
 
 void fixture_one_slot(struct engine_config *cfg)

@@ -86,6 +86,11 @@ struct fixture *fixture_new_masters(
 void fixture_one_slot(struct engine_config *cfg);
 void fixture_short_attempts(struct engine_config *cfg);
 void fixture_quick_slot(struct engine_config *cfg);
+enum { FIXTURE_KEY_BYTES = 16 };
+void fixture_key_of_slot(const struct fixture *f, unsigned slot, char key[FIXTURE_KEY_BYTES]);
+/* The first one from @i on, which is moved behind it. */
+void fixture_next_key_of_slot(
+	const struct fixture *f, unsigned slot, unsigned *i, char key[FIXTURE_KEY_BYTES]);
 void fixture_free(struct fixture *f);
 /* Deliver what is in the queue, and what that causes, until nothing moves. */
 void fixture_settle(struct fixture *f);

@@ -346,6 +346,96 @@ static void grown_locks_leave_room_for_the_index(void **state)
 	fixture_free(f);
 }
 
+static void take_back(void *engine, const struct sync_entry *held)
+{
+	assert_true(engine_restore(engine, held));
+}
+
+static const char *value_of(unsigned length)
+{
+	return long_value() + strlen(long_value()) - length;
+}
+
+/* Until the memory is full. Returns how many locks there are. */
+static unsigned fill_with_values_of(struct fixture *f, unsigned length)
+{
+	const char *value = value_of(length);
+	unsigned n = 0;
+	while (await(f, fixture_lock(f, 1, numbered("k", n), value, TTL_MS)) == OUT_OK)
+		n++;
+	return n;
+}
+
+static uint64_t chosen_bytes;
+
+static void chosen_memory(struct engine_config *cfg)
+{
+	cfg->max_bytes = chosen_bytes;
+}
+
+/* Returns how many bytes the full table has taken. */
+static uint64_t fill_and_take_back(uint64_t max_bytes, unsigned length)
+{
+	chosen_bytes = max_bytes;
+	struct fixture *f = fixture_new(1, chosen_memory), *next = fixture_new(1, chosen_memory);
+	unsigned n = fill_with_values_of(f, length);
+	uint64_t taken = table_net_bytes(f->node[1].engine);
+	fixture_restart(next, 1);
+	engine_save(f->node[1].engine, take_back, next->node[1].engine);
+	assert_int_equal(next->node[1].engine->table.leases.count, n);
+	fixture_free(f);
+	fixture_free(next);
+	return taken;
+}
+
+/* Danger: the last lock has used some of the room that is kept for the index. A master that asks
+ * for all of that room again starts without any of its locks. */
+static void full_table_fits_again_after_a_stop(void **state)
+{
+	(void)state;
+	for (unsigned length = 1; length <= 100; length++)
+		(void)fill_and_take_back(100 << 10, length);
+}
+
+/* Danger: the same where the last lock has also doubled the directory of the index. */
+static void overfull_table_fits_again_after_a_stop(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(1, NULL);
+	uint64_t before = 0;
+	for (unsigned n = 0; f->node[1].engine->table.leases.depth < 4; n++) {
+		before = table_net_bytes(f->node[1].engine);
+		assert_int_equal(
+			await(f, fixture_lock(f, 1, numbered("k", n), "v", TTL_MS)), OUT_OK);
+	}
+	uint64_t max_bytes = before + MAP_GROWTH_BYTES + sizeof(struct lease) + strlen("k9999v");
+	fixture_free(f);
+	assert_true(fill_and_take_back(max_bytes, 1) > max_bytes);
+}
+
+/* Danger: the same after a crash. A slot of this master does not vote until a lease has ended. The
+ * first master to report has missed a write, so the last entry grows while it is learned. */
+static void full_table_is_learned_again(void **state)
+{
+	(void)state;
+	for (unsigned length = 1; length <= 100; length += 4) {
+		char key[FIXTURE_KEY_BYTES];
+		unsigned unused = 100000;
+		struct fixture *f = fixture_new(3, little_memory);
+		fixture_next_key_of_slot(f, f->node[1].cfg.slots - 1U, &unused, key);
+		fixture_lock_ok(f, 2, key, "v", TTL_MS);
+		fixture_lose(f, 2, 1, MSG_ACCEPT);
+		assert_int_equal(await(f, fixture_update(f, 2, key, "v", value_of(60))), OUT_OK);
+		fixture_let_go(f);
+		unsigned n = 1 + fill_with_values_of(f, length);
+		fixture_resync(f, 3);
+		fixture_run_ms(f, 2000);
+		assert_true(fixture_is_active(f, 3));
+		assert_int_equal(fixture_stats(f, 3).leases, n);
+		fixture_free(f);
+	}
+}
+
 static struct budget net_budget, gross_budget;
 
 static void one_of_two_threads(struct engine_config *cfg)
@@ -388,6 +478,9 @@ int main(void)
 		cmocka_unit_test(written_locks_fit_again_after_a_restart),
 		cmocka_unit_test(longer_value_in_the_same_room_is_written),
 		cmocka_unit_test(grown_locks_leave_room_for_the_index),
+		cmocka_unit_test(full_table_fits_again_after_a_stop),
+		cmocka_unit_test(overfull_table_fits_again_after_a_stop),
+		cmocka_unit_test(full_table_is_learned_again),
 		cmocka_unit_test(side_records_leave_other_threads_their_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

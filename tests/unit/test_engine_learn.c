@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "wire/sync.h"
 
-enum { LATE_SLOT = 2, KEY_BYTES = 16 };
+enum { LATE_SLOT = 2 };
 
 static void short_leases(struct engine_config *c)
 {
@@ -90,31 +90,16 @@ static bool lose_what_4_tells(struct fixture *f, uint8_t from, uint8_t to, const
 	       m->req_type == MSG_SYNC && m->slot == LATE_SLOT;
 }
 
-/* The first one after @i, which is moved on. */
-static void next_key_of_slot(
-	const struct fixture *f, unsigned slot, unsigned *i, char key[KEY_BYTES])
-{
-	do {
-		(void)snprintf(key, KEY_BYTES, "k%u", (*i)++);
-	} while (hash_slot(hash_bytes(bytes_str(key)), f->node[1].cfg.slots) != slot);
-}
-
-static void key_of_slot(const struct fixture *f, unsigned slot, char key[KEY_BYTES])
-{
-	unsigned i = 0;
-	next_key_of_slot(f, slot, &i, key);
-}
-
 /* Two of five have missed a lock and stop voting on the key; while they do, the masters change and
  * most of those who hold it tell so. Then the heal has the lock again, and the merge, for which
  * those reports did not count, must not rule it out. */
 static void healed_in_the_middle_of_a_merge(void **state)
 {
 	(void)state;
-	char key[KEY_BYTES];
+	char key[FIXTURE_KEY_BYTES];
 	struct fixture *f = fixture_new_masters(5, 5, fixture_short_attempts);
 	struct engine_members m = fixture_members(f, 1);
-	key_of_slot(f, LATE_SLOT, key);
+	fixture_key_of_slot(f, LATE_SLOT, key);
 	fixture_lose(f, 1, 3, MSG_TRYLOCK);
 	fixture_lose(f, 1, 5, MSG_TRYLOCK);
 	fixture_lock_ok(f, 1, key, "x", 60000);
@@ -304,10 +289,10 @@ static bool lose_first_of_each_slot(
 static void missed_by_one_of_three(void **state)
 {
 	(void)state;
-	char key[KEY_BYTES];
+	char key[FIXTURE_KEY_BYTES];
 	struct fixture *f = fixture_new_masters(4, 3, fixture_short_attempts);
 	struct engine_members m = fixture_members(f, 1);
-	key_of_slot(f, f->node[1].cfg.slots - 1U, key);
+	fixture_key_of_slot(f, f->node[1].cfg.slots - 1U, key);
 	fixture_lock_missed_by(f, 1, 3, key, "x", 60000);
 	cut_off(f, 4, true);
 	f->lose = lose_first_of_each_slot;
@@ -352,8 +337,8 @@ static void joiner_that_always_misses_something(void **state)
 	fixture_config_all(f, &m);
 	unsigned slots = fixture_stats(f, 4).slots, keys = 0;
 	for (unsigned i = 0; i < 500 && fixture_stats(f, 4).slots_in_sync < slots; i++) {
-		char key[KEY_BYTES];
-		next_key_of_slot(f, 0, &keys, key);
+		char key[FIXTURE_KEY_BYTES];
+		fixture_next_key_of_slot(f, 0, &keys, key);
 		struct msg missed = {.type = MSG_CONFIRM,
 			.flags = MSG_FRESH,
 			.key = bytes_str(key),
@@ -512,10 +497,10 @@ static bool lose_merge_of_first_slot(
 static void healed_before_its_slot_is_merged(void **state)
 {
 	(void)state;
-	char key[KEY_BYTES];
+	char key[FIXTURE_KEY_BYTES];
 	struct fixture *f = fixture_new_masters(4, 4, fixture_short_attempts);
 	struct engine_members m = fixture_members(f, 1);
-	key_of_slot(f, LATE_SLOT, key);
+	fixture_key_of_slot(f, LATE_SLOT, key);
 	fixture_lock_missed_by(f, 1, 3, key, "x", 60000);
 	f->lose = lose_merge_of_first_slot;
 	m = fixture_next(&m, 0, 4);

@@ -125,5 +125,12 @@ uint64_t map_scan(const struct map *m, uint64_t cursor,
 
 /* One entry adds so much to used_bytes at most, but when the directory doubles. */
 enum { MAP_GROWTH_BYTES = MAP_SEGMENT_GROUPS * sizeof(struct map_group) + 2 };
+
+/* The same with a directory that doubles. Never more than used_bytes. */
+static inline size_t map_growth_max_bytes(const struct map *m)
+{
+	return MAP_GROWTH_BYTES + (sizeof(uint32_t) << m->depth);
+}
+
 /* Aborts on a broken invariant. */
 void map_validate(const struct map *m);

@@ -100,25 +100,33 @@ void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear
 		log_visible_change(e, l);
 }
 
-/* A side record is never refused, for a holder needs it to renew. So side records may overfill the
- * budget. They keep new locks out, but none that is @held already: a master has to be able to take
- * back what it had before a restart. */
-static bool bytes_fit(struct engine *e, size_t more, bool held)
+/* What room is asked for: a new lock; one that is held already; one that a master takes back before
+ * it votes. */
+enum claim { CLAIM_NEW, CLAIM_HELD, CLAIM_BACK };
+
+/* A master has to be able to take back what it had before a restart. So side records keep only new
+ * locks out: they may overfill the budget, for a holder needs one to renew. And entries leave room
+ * for the index to grow, but the last one may have used that and a little more: what is taken back
+ * may do so, too. */
+static bool bytes_fit(struct engine *e, size_t more, enum claim claim)
 {
 	struct budgets *b = &e->table.budgets;
-	more += MAP_GROWTH_BYTES; /* the index may grow by a segment, now or after a restart */
+	bool held = claim != CLAIM_NEW;
+	size_t beyond = claim == CLAIM_BACK ? map_growth_max_bytes(&e->table.leases) : 0;
+	more += claim == CLAIM_BACK ? 0 : MAP_GROWTH_BYTES;
 	if ((held || budget_fits(&b->gross_bytes, table_bytes(e) + more)) &&
-		budget_fits(&b->bytes, table_net_bytes(e) + more))
+		budget_fits(&b->bytes, table_net_bytes(e) + more - beyond))
 		return true;
 	e->stats.memory_full++;
 	return false;
 }
 
 /* Is there room for a block of @bytes in the place of @old? */
-static bool growth_fits(struct engine *e, const struct lease *old, size_t bytes)
+static bool growth_fits(struct engine *e, uint64_t hash, const struct lease *old, size_t bytes)
 {
 	size_t had = arena_block_bytes(block_bytes(old)), needs = arena_block_bytes(bytes);
-	return needs <= had || bytes_fit(e, needs - had, true);
+	enum claim claim = slot_is_learnt(e, slot_of(e, hash)) ? CLAIM_BACK : CLAIM_HELD;
+	return needs <= had || bytes_fit(e, needs - had, claim);
 }
 
 bool lease_has_room(const struct engine *e, size_t data_bytes)
@@ -130,14 +138,14 @@ bool lease_has_room(const struct engine *e, size_t data_bytes)
 }
 
 /* Room for an entry of this key, in the table already; 0: none. */
-static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes, bool held)
+static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes, enum claim claim)
 {
 	size_t bytes = sizeof(struct lease) + data_bytes;
 	if (!budget_fits(&e->table.budgets.leases, e->table.leases.count + 1)) {
 		e->stats.leases_full++;
 		return 0;
 	}
-	if (!bytes_fit(e, bytes, held))
+	if (!bytes_fit(e, bytes, claim))
 		return 0;
 	uint32_t ref = arena_alloc(&e->table.arena, bytes);
 	if (ref == 0) {
@@ -160,7 +168,7 @@ static uint16_t hidden_flag(struct bytes key)
 
 uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 {
-	uint32_t ref = entry_alloc(e, hash, m->key.len + m->value.len, false);
+	uint32_t ref = entry_alloc(e, hash, m->key.len + m->value.len, CLAIM_NEW);
 	if (ref == 0)
 		return 0;
 	struct lease *l = lease_at(e, ref);
@@ -360,7 +368,7 @@ uint32_t lease_set_value(struct engine *e, uint64_t hash, uint32_t ref, struct b
 {
 	struct lease *old = lease_at(e, ref);
 	size_t bytes = sizeof *old + old->key_bytes + value.len;
-	if (!growth_fits(e, old, bytes))
+	if (!growth_fits(e, hash, old, bytes))
 		return 0;
 	uint32_t to = arena_alloc(&e->table.arena, bytes);
 	if (to == 0)
@@ -520,7 +528,8 @@ static uint32_t entry_told(
 	uint32_t side = 0;
 	if (!take_side(e, s, &side))
 		return 0;
-	uint32_t ref = entry_alloc(e, hash, s->key.len + s->value.len, true);
+	enum claim claim = flags & LEASE_COPY ? CLAIM_HELD : CLAIM_BACK;
+	uint32_t ref = entry_alloc(e, hash, s->key.len + s->value.len, claim);
 	if (ref == 0) {
 		side_unused(e, side);
 		return 0;
@@ -594,7 +603,7 @@ uint32_t lease_replace(
 	const struct lease *old = lease_at(e, ref);
 	uint32_t side = 0;
 	size_t bytes = sizeof(struct lease) + s->key.len + s->value.len;
-	if (!growth_fits(e, old, bytes) || !take_side(e, s, &side))
+	if (!growth_fits(e, hash, old, bytes) || !take_side(e, s, &side))
 		return 0;
 	uint32_t to = arena_alloc(&e->table.arena, bytes);
 	if (to == 0) {
@@ -688,7 +697,7 @@ uint32_t lease_add_report(struct engine *e, uint64_t hash, uint32_t ref, const s
 uint32_t lease_block(struct engine *e, uint64_t hash, struct bytes key)
 {
 	CHECK_SLOW(slot_votes(e, slot_of(e, hash)) && lease_find(e, hash, key) == 0);
-	uint32_t ref = entry_alloc(e, hash, key.len, true);
+	uint32_t ref = entry_alloc(e, hash, key.len, CLAIM_HELD);
 	if (ref == 0)
 		return 0;
 	struct lease *l = lease_at(e, ref);
