@@ -351,6 +351,7 @@ enum mutant {
 	MUTANT_REPORT_TOLD,    /* a master reports what others have reported to it */
 	MUTANT_LEARN_REVIVES,  /* what was released while a slot is learnt comes back */
 	MUTANT_JOINER_DAWDLES, /* a new master that is needed learns one slot at a time */
+	MUTANT_JOINER_SPARE,   /* ... if the master that it stands in for is silent, but linked */
 	MUTANT_NOTE_LATE,      /* a key that is settled takes a note, which hides it from reports */
 	MUTANT_NOTE_STAYS,     /* the note of an ABORT outlives the promise, and ends a lock */
 	MUTANT_NOTE_UNWOKEN, /* the queue owner stops voting, and its own waiter goes on waiting for

@@ -318,6 +318,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_REPORT_TOLD] = "report-told",
 	[MUTANT_LEARN_REVIVES] = "learn-revives",
 	[MUTANT_JOINER_DAWDLES] = "joiner-dawdles",
+	[MUTANT_JOINER_SPARE] = "joiner-spare",
 	[MUTANT_NOTE_LATE] = "note-late",
 	[MUTANT_NOTE_STAYS] = "note-stays",
 	[MUTANT_NOTE_UNWOKEN] = "note-unwoken",

@@ -298,6 +298,29 @@ static void write_asks_masters_again_that_did_not_vote(void **state)
 	}
 }
 
+/* Danger: the master without power is still linked, so the new one takes its own vote for spare. It
+ * learns one slot at a time, and a lease in the last one ends meanwhile. */
+static void new_master_hurries_beside_a_silent_one(void **state)
+{
+	enum { LEASE_MS = 2000 };
+	char key[FIXTURE_KEY_BYTES];
+	struct fixture *f = fixture_new_masters(4, 3, NULL);
+	struct engine_members before = fixture_members(f, 1), after = fixture_next(&before, 4, 0);
+	fixture_key_of_slot(f, f->node[1].cfg.slots - 1U, key);
+	fixture_move_apart(f, 10);
+	fixture_run_ms(f, 3000);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 1, key, "v", LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 20);
+	lose_power(f, 3);
+	fixture_config_all(f, &after);
+	fixture_run_ms(f, 300);
+	enum outcome outcome = fixture_await(f, fixture_extend(f, 4, key, "v", LEASE_MS));
+	if (outcome == OUT_UNKNOWN) /* the others vote only just before its round ends */
+		outcome = fixture_await(f, fixture_extend(f, 4, key, "v", LEASE_MS));
+	assert_int_equal(outcome, OUT_OK);
+	fixture_free(f);
+}
+
 /* Danger: the far master passes for silent, and the round begins anew just before its answer. */
 static void extend_beside_a_restart(bool is_back)
 {
@@ -328,6 +351,7 @@ int main(void)
 		cmocka_unit_test(extension_beside_a_restart_waits_for_a_far_master),
 		cmocka_unit_test(extension_asks_masters_again_that_did_not_vote),
 		cmocka_unit_test(write_asks_masters_again_that_did_not_vote),
+		cmocka_unit_test(new_master_hurries_beside_a_silent_one),
 		cmocka_unit_test(release_goes_on_without_a_dead_master),
 		cmocka_unit_test(release_goes_on_without_a_silent_master),
 		cmocka_unit_test(release_goes_on_whenever_the_power_fails),

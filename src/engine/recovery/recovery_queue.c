@@ -61,7 +61,8 @@ void recovery_first(struct engine *e, uint16_t slot)
 
 bool recovery_is_paced(const struct engine *e)
 {
-	return e->recovery.in_background && count_bits(e->masters.links_up) >= e->masters.majority;
+	uint16_t there = e->masters.links_up & (uint16_t)~masters_silent(e);
+	return e->recovery.in_background && count_bits(there) >= e->masters.majority;
 }
 
 bool slot_jobs_have_place(const struct engine *e)
