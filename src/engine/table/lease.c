@@ -108,7 +108,7 @@ enum claim { CLAIM_NEW, CLAIM_HELD, CLAIM_BACK };
  * locks out: they may overfill the budget, for a holder needs one to renew. And entries leave room
  * for the index to grow, but the last one may have used that and a little more: what is taken back
  * may do so, too. */
-static bool bytes_fit(struct engine *e, size_t more, enum claim claim)
+static inline bool bytes_fit(struct engine *e, size_t more, enum claim claim)
 {
 	struct budgets *b = &e->table.budgets;
 	bool held = claim != CLAIM_NEW;
