@@ -203,11 +203,16 @@ class Turns(unittest.TestCase):
         self.assertAlmostEqual(second[1], second[0] / first[0], delta=0.002)
 
     def test_a_floor_is_started_by_its_path(self) -> None:
-        floor = os.path.join(os.path.dirname(LOCKER_BENCH), "floor-server")
-        done = self.turns("--workload", "cycle", "--pipeline", "1", floor)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn(f"| {floor} |", done.stdout)
-        self.assertIn("holds no leases", self.turns("--workload", "extend", floor).stderr)
+        built = os.path.join(os.path.dirname(os.path.abspath(LOCKER_BENCH)), "floor-server")
+        with tempfile.TemporaryDirectory() as folder:
+            floor = os.path.join(folder, "floor-server")
+            with open(floor, "w", encoding="utf-8") as script:
+                script.write(f'#!/bin/sh\n: > "$0.started"\nexec "{built}" "$@"\n')
+            os.chmod(floor, 0o700)
+            done = self.turns("--workload", "cycle", "--pipeline", "1", floor)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertTrue(os.path.exists(f"{floor}.started"))
+            self.assertIn("holds no leases", self.turns("--workload", "extend", floor).stderr)
 
     def test_compare_divides_ours_by_theirs_whichever_begins(self) -> None:
         with mock.patch.object(sys, "path", [BENCH, *sys.path]):
