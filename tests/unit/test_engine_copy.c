@@ -444,6 +444,37 @@ static void test_copy_without_room(void **state)
 	fixture_free(f);
 }
 
+static void little_memory_everywhere(struct engine_config *cfg)
+{
+	three_and_one(cfg);
+	cfg->max_bytes = 100 << 10;
+}
+
+/* Danger: the last lock has used the room that is kept for the index. A replica with the limit of
+ * its masters asks for that room again, and says NOTREADY in a slot. */
+static void test_copy_of_a_full_table_fits(void **state)
+{
+	(void)state;
+	for (int longest = 4; longest <= 100; longest += 4) {
+		struct fixture *f = following(little_memory_everywhere);
+		char key[16], value[101];
+		unsigned n = 0;
+		for (;; n++, f->n_results = 0) {
+			(void)snprintf(key, sizeof key, "key%u", n);
+			(void)snprintf(value, sizeof value, "%0*d", (int)n * 37 % longest, 0);
+			if (fixture_await(f, fixture_lock(f, 1, key, value, 60000)) != OUT_OK)
+				break;
+		}
+		fixture_crash(
+			f, REPLICA); /* a copy brings the locks in another order than the log */
+		fixture_restart(f, REPLICA);
+		fixture_run_ms(f, 1500);
+		assert_true(is_whole(f));
+		assert_int_equal(fixture_stats(f, REPLICA).leases, n);
+		fixture_free(f);
+	}
+}
+
 static void little_room_in_many_slots(struct engine_config *cfg)
 {
 	three_and_one(cfg);
@@ -641,6 +672,7 @@ int main(void)
 		cmocka_unit_test(test_copy_catches_up_at_once),
 		cmocka_unit_test(test_copy_dead_replica_leaves_nothing),
 		cmocka_unit_test(test_copy_without_room),
+		cmocka_unit_test(test_copy_of_a_full_table_fits),
 		cmocka_unit_test(test_copy_without_room_lets_other_slots_catch_up),
 		cmocka_unit_test(test_copy_that_waits_for_its_turn_tells_of_no_end),
 		cmocka_unit_test(test_copy_scan),

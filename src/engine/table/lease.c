@@ -101,7 +101,7 @@ void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear
 }
 
 /* What room is asked for: a new lock; one that is held already; one that a master takes back before
- * it votes. */
+ * it votes, or that a replica copies. */
 enum claim { CLAIM_NEW, CLAIM_HELD, CLAIM_BACK };
 
 /* A master has to be able to take back what it had before a restart. So side records keep only new
@@ -125,7 +125,7 @@ static inline bool bytes_fit(struct engine *e, size_t more, enum claim claim)
 static bool growth_fits(struct engine *e, uint64_t hash, const struct lease *old, size_t bytes)
 {
 	size_t had = arena_block_bytes(block_bytes(old)), needs = arena_block_bytes(bytes);
-	enum claim claim = slot_is_learnt(e, slot_of(e, hash)) ? CLAIM_BACK : CLAIM_HELD;
+	enum claim claim = slot_votes(e, slot_of(e, hash)) ? CLAIM_HELD : CLAIM_BACK;
 	return needs <= had || bytes_fit(e, needs - had, claim);
 }
 
@@ -528,8 +528,7 @@ static uint32_t entry_told(
 	uint32_t side = 0;
 	if (!take_side(e, s, &side))
 		return 0;
-	enum claim claim = flags & LEASE_COPY ? CLAIM_HELD : CLAIM_BACK;
-	uint32_t ref = entry_alloc(e, hash, s->key.len + s->value.len, claim);
+	uint32_t ref = entry_alloc(e, hash, s->key.len + s->value.len, CLAIM_BACK);
 	if (ref == 0) {
 		side_unused(e, side);
 		return 0;
