@@ -544,6 +544,20 @@ static bool is_earlier(const struct engine *e, uint64_t hash, const struct lease
 
 /* A majority that has granted a lock has let go of every earlier one. A copy of such a one here, or
  * a doubt, would only keep this master from the lock that is held. MSG_FRESH proves a grant. */
+__attribute__((cold)) static void confirm_unknown(
+	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m)
+{
+	const struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
+	if (!slot_votes(e, slot_of(e, hash)))
+		return; /* it is learnt with all others */
+	bool over = (m->flags & MSG_FRESH) && l != NULL && is_earlier(e, hash, l, m->uid.n);
+	if (over && (l->flags & LEASE_IN_REPAIR))
+		ref = repair_stop(e, hash, ref);
+	if (over && ref != 0)
+		lease_end(e, hash, ref);
+	repair_later(e, hash, m->key);
+}
+
 void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 {
 	uint32_t ref = lease_find(e, hash, m->key);
@@ -555,12 +569,5 @@ void master_confirm(struct engine *e, uint64_t hash, const struct msg *m)
 			lease_verify(e, ref); /* it may have been released since */
 		return;
 	}
-	if (!slot_votes(e, slot_of(e, hash)))
-		return; /* it is learnt with all others */
-	bool over = (m->flags & MSG_FRESH) && l != NULL && is_earlier(e, hash, l, m->uid.n);
-	if (over && (l->flags & LEASE_IN_REPAIR))
-		ref = repair_stop(e, hash, ref);
-	if (over && ref != 0)
-		lease_end(e, hash, ref);
-	repair_later(e, hash, m->key);
+	confirm_unknown(e, hash, ref, m);
 }
