@@ -34,9 +34,8 @@ void wheel_init(struct wheel *w, void *base, size_t unit, size_t offset, uint64_
  * comes out again at the same tick, and each time it is put back it gets to a finer level. */
 static uint32_t choose_slot(const struct wheel *w, uint64_t deadline_ns)
 {
-	uint64_t due = deadline_ns / WHEEL_TICK_NS + (deadline_ns % WHEEL_TICK_NS != 0);
-	if (due <= w->tick)
-		due = w->tick + 1;
+	uint64_t tick_before = (deadline_ns - (deadline_ns != 0)) / WHEEL_TICK_NS;
+	uint64_t due = (tick_before > w->tick ? tick_before : w->tick) + 1;
 	unsigned level = 0, shift = 0;
 	while ((due >> shift) - (w->tick >> shift) > SLOT_MASK) {
 		if (level == WHEEL_LEVELS - 1) {
