@@ -22,7 +22,7 @@ def wait_led(candidates, n, lease):
     while True:
         elections = crowds.by_election(candidates)
         if wrong := crowds.judge(elections):
-            raise SystemExit("\n".join(wrong[:10]))
+            raise SystemExit("\n".join((crowds.verdict(candidates, lease) or wrong)[:10]))
         if crowds.led_after(elections, start) == n:
             return time.monotonic() - start
         if time.monotonic() > start + 10 * lease + 60:

@@ -4,6 +4,8 @@ import collections
 import os
 import struct
 import subprocess
+import time
+from collections.abc import Sequence
 
 RECORD = struct.Struct("QQqq")
 
@@ -74,6 +76,17 @@ def judge(elections):
             elif after.token <= before.token:
                 wrong.append(f"the token went back: {before}, then {after}")
     return wrong
+
+
+def verdict(crowds: Sequence[Crowd], seconds: float) -> list[str]:
+    """judge() for a report, with two leaders first. A term has no length until its candidate looks again, so two
+    who were elected together show as a token that went back at first. This watches them for up to @seconds."""
+    deadline = time.monotonic() + seconds
+    while True:
+        wrong = sorted(judge(by_election(crowds)), key=lambda line: not line.startswith("two leaders"))
+        if not wrong or wrong[0].startswith("two leaders") or time.monotonic() >= deadline:
+            return wrong
+        time.sleep(0.05)
 
 
 def vacancies(elections, since):

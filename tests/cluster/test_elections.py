@@ -7,6 +7,7 @@ Environment, beside the harness': ELECTION_CROWD, the program.
 import os
 import time
 import unittest
+import unittest.mock
 
 import crowds
 from crowds import Term
@@ -38,6 +39,19 @@ class Judge(unittest.TestCase):
             wrong = self.judged(Term(7, 3, 1.0, 2.0, "a"), Term(7, token, 2.1, 3.0, "b"))
             self.assertEqual(1, len(wrong))
             self.assertIn("the token went back", wrong[0])
+
+    def test_two_who_were_just_elected(self) -> None:
+        """Danger: the report blames the tokens, for the terms have no length yet."""
+        crowd = unittest.mock.Mock()
+        back = [Term(1, 9, 0.1, 0.2, "a"), Term(1, 8, 0.3, 0.4, "b")]
+        crowd.terms.side_effect = [[*back, Term(7, 4, 1.0, end, "a"), Term(7, 3, 1.1, 1.1, "b")] for end in (1.0, 1.2)]
+        self.assertEqual(["two leaders", "the token went back"],
+                         [line.partition(":")[0] for line in crowds.verdict([crowd], 60)])
+
+    def test_the_watch_ends_where_only_a_token_went_back(self) -> None:
+        crowd = unittest.mock.Mock()
+        crowd.terms.return_value = [Term(7, 4, 1.0, 2.0, "a"), Term(7, 3, 2.1, 3.0, "b")]
+        self.assertEqual(["the token went back"], [line.partition(":")[0] for line in crowds.verdict([crowd], 0.1)])
 
 
 class Elections(unittest.TestCase):
