@@ -22,7 +22,7 @@ enum {
 	PAGED_AHEAD_BYTES = 512 * 1024,
 	CLIENTS_SLACK = 128,
 	LEASES_SLACK = 4096,
-	RESTORE_SLACK_BYTES = 16384, /* an engine wants room ahead that it may never take */
+	RESTORE_SLACK_BYTES = 16384, /* a thread may have gone a little beyond the limit */
 };
 
 /* The handler's self is the shard's, so its one function of ours finds the thread here. */

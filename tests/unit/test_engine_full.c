@@ -436,6 +436,87 @@ static void full_table_is_learned_again(void **state)
 	}
 }
 
+/* Danger: the same where the first master to report still has a much longer value. The locks for
+ * which that master had no room stay in doubt. */
+static void full_table_is_learned_beside_an_old_long_value(void **state)
+{
+	(void)state;
+	char key[FIXTURE_KEY_BYTES];
+	unsigned unused = 100000;
+	struct fixture *f = fixture_new(3, little_memory);
+	fixture_next_key_of_slot(f, f->node[1].cfg.slots - 1U, &unused, key);
+	fixture_lock_ok(f, 2, key, long_value(), TTL_MS);
+	fixture_lose(f, 2, 1, MSG_ACCEPT);
+	assert_int_equal(await(f, fixture_update(f, 2, key, long_value(), "v")), OUT_OK);
+	fixture_let_go(f);
+	(void)fill_with_values_of(f, 1);
+	fixture_resync(f, 3);
+	fixture_run_ms(f, 2000);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, fixture_stats(f, 3).slots);
+	fixture_free(f);
+}
+
+static uint16_t chosen_threads;
+
+/* The first thread of three masters and a replica. */
+static void one_of_chosen_threads(struct engine_config *cfg)
+{
+	chosen_memory(cfg);
+	cfg->max_leases = 100000;
+	cfg->threads = chosen_threads;
+	cfg->slots = 2 * THREADS_MAX;
+	cfg->n_masters = 3;
+	cfg->replica = cfg->self == 4;
+	cfg->replica_interval_ms = 100;
+}
+
+static enum outcome lock_next_of_first_thread(struct fixture *f, unsigned *number)
+{
+	const char *key;
+	do
+		key = numbered("k", (*number)++);
+	while (slot_of(f->node[1].engine, hash_bytes(bytes_str(key))) % chosen_threads != 0);
+	return await(f, fixture_lock(f, 1, key, "v", TTL_MS));
+}
+
+/* A limit that just lets in the lock that splits the index down to one slot and beyond. */
+static uint64_t limit_before_the_splits(void)
+{
+	chosen_bytes = 0;
+	struct fixture *f = fixture_new(4, one_of_chosen_threads);
+	uint64_t before = 0;
+	fixture_run_ms(f, 200);
+	for (unsigned n = 0; 1U << f->node[1].engine->table.leases.depth <= f->node[1].cfg.slots;) {
+		before = table_net_bytes(f->node[1].engine);
+		assert_int_equal(lock_next_of_first_thread(f, &n), OUT_OK);
+	}
+	fixture_free(f);
+	return before + MAP_GROWTH_BYTES + sizeof(struct lease) + strlen("k999999v");
+}
+
+/* Danger: the same with many threads. Their slots lie apart, so one lock may split the index
+ * several times. */
+static void table_after_many_splits_is_learned_and_copied(void **state)
+{
+	(void)state;
+	for (chosen_threads = 4; chosen_threads <= THREADS_MAX; chosen_threads *= 2) {
+		chosen_bytes = limit_before_the_splits();
+		struct fixture *f = fixture_new(4, one_of_chosen_threads);
+		fixture_run_ms(f, 200);
+		for (unsigned n = 0; lock_next_of_first_thread(f, &n) == OUT_OK;)
+			continue;
+		assert_true(table_net_bytes(f->node[1].engine) > chosen_bytes + MAP_GROWTH_BYTES);
+		fixture_resync(f, 3);
+		fixture_crash(f, 4);
+		fixture_restart(f, 4);
+		fixture_run_ms(f, 3000);
+		assert_true(fixture_is_active(f, 3));
+		assert_int_equal(fixture_stats(f, 3).leases, fixture_stats(f, 1).leases);
+		assert_int_equal(fixture_stats(f, 4).slots_in_sync, fixture_stats(f, 4).slots);
+		fixture_free(f);
+	}
+}
+
 static struct budget net_budget, gross_budget;
 
 static void one_of_two_threads(struct engine_config *cfg)
@@ -481,6 +562,8 @@ int main(void)
 		cmocka_unit_test(full_table_fits_again_after_a_stop),
 		cmocka_unit_test(overfull_table_fits_again_after_a_stop),
 		cmocka_unit_test(full_table_is_learned_again),
+		cmocka_unit_test(full_table_is_learned_beside_an_old_long_value),
+		cmocka_unit_test(table_after_many_splits_is_learned_and_copied),
 		cmocka_unit_test(side_records_leave_other_threads_their_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

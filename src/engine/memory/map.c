@@ -18,6 +18,7 @@ enum {
 	SPARE_DEPTH = 2,
 	DEPTH_LIMIT = 32, /* the bits above the home group's */
 };
+_Static_assert(1 << (MAP_SPLITS_AT_ONCE - 1) >= THREADS_MAX, "splits down to one slot of a shard");
 _Static_assert(MAP_SEGMENT_SLOTS <= UINT8_MAX, "a byte counts the entries of a segment");
 _Static_assert((MAP_ENTRIES_MAX / WORST_FILL + SPARE_SEGMENTS + UINT64_C(2) * SLOTS_MAX) *
 			       MAP_SEGMENT_GROUPS <=

@@ -123,13 +123,17 @@ void map_remove(struct map *m, uint64_t hash, uint32_t value);
 uint64_t map_scan(const struct map *m, uint64_t cursor,
 	void (*each)(void *arg, struct map_slot slot), void *arg);
 
-/* One entry adds so much to used_bytes at most, but when the directory doubles. */
-enum { MAP_GROWTH_BYTES = MAP_SEGMENT_GROUPS * sizeof(struct map_group) + 2 };
+enum {
+	/* What a split adds to used_bytes, unless the directory doubles. */
+	MAP_GROWTH_BYTES = MAP_SEGMENT_GROUPS * sizeof(struct map_group) + 2,
+	/* The slots of a shard lie apart. One entry may split down to its slot, and then that. */
+	MAP_SPLITS_AT_ONCE = 7,
+};
 
-/* The same with a directory that doubles. Never more than used_bytes. */
+/* What one entry may have added to used_bytes, of evenly spread hashes. */
 static inline size_t map_growth_max_bytes(const struct map *m)
 {
-	return MAP_GROWTH_BYTES + (sizeof(uint32_t) << m->depth);
+	return (size_t)MAP_SPLITS_AT_ONCE * MAP_GROWTH_BYTES + (sizeof(uint32_t) << m->depth);
 }
 
 /* Aborts on a broken invariant. */

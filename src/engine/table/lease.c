@@ -106,16 +106,17 @@ enum claim { CLAIM_NEW, CLAIM_HELD, CLAIM_BACK };
 
 /* A master has to be able to take back what it had before a restart. So side records keep only new
  * locks out: they may overfill the budget, for a holder needs one to renew. And entries leave room
- * for the index to grow, but the last one may have used that and a little more: what is taken back
- * may do so, too. */
+ * for a split of the index, but the last one may have made several: what is taken back may take as
+ * much. */
 static inline bool bytes_fit(struct engine *e, size_t more, enum claim claim)
 {
 	struct budgets *b = &e->table.budgets;
 	bool held = claim != CLAIM_NEW;
 	size_t beyond = claim == CLAIM_BACK ? map_growth_max_bytes(&e->table.leases) : 0;
 	more += claim == CLAIM_BACK ? 0 : MAP_GROWTH_BYTES;
+	uint64_t net = table_net_bytes(e) + more;
 	if ((held || budget_fits(&b->gross_bytes, table_bytes(e) + more)) &&
-		budget_fits(&b->bytes, table_net_bytes(e) + more - beyond))
+		budget_fits(&b->bytes, net > beyond ? net - beyond : 0))
 		return true;
 	e->stats.memory_full++;
 	return false;
