@@ -456,14 +456,14 @@ static void full_table_is_learned_beside_an_old_long_value(void **state)
 	fixture_free(f);
 }
 
-static uint16_t chosen_threads;
+static unsigned chosen_threads;
 
 /* The first thread of three masters and a replica. */
 static void one_of_chosen_threads(struct engine_config *cfg)
 {
 	chosen_memory(cfg);
 	cfg->max_leases = 100000;
-	cfg->threads = chosen_threads;
+	cfg->threads = (uint16_t)chosen_threads;
 	cfg->slots = 2 * THREADS_MAX;
 	cfg->n_masters = 3;
 	cfg->replica = cfg->self == 4;
