@@ -34,7 +34,7 @@ struct mail_result {
 	uint64_t tag;
 	union {
 		uint64_t token;
-		const char *limit; /* OUT_LIMIT */
+		const char *limit; /* has_limit() */
 	};
 	uint64_t remaining_ns, held_ns, elapsed_ns;
 	uint32_t valid_ms;
@@ -144,6 +144,12 @@ bool mail_holds_up_wait(
 	       waits * (sizeof(struct mail_op) + bytes) >= SHARE_BYTES;
 }
 
+/* These results have no token. */
+static bool has_limit(enum outcome outcome)
+{
+	return outcome == OUT_LIMIT || outcome == OUT_UNKNOWN;
+}
+
 void result_mail_send(struct shard *s, unsigned to, const struct result *r)
 {
 	size_t bytes = sizeof(struct mail_result) + r->value.len + r->client.len;
@@ -168,7 +174,7 @@ void result_mail_send(struct shard *s, unsigned to, const struct result *r)
 		.sent = r->sent,
 		.event = r->kind == OP_OBSERVE ? r->event : r->receipt,
 	};
-	if (r->outcome == OUT_LIMIT)
+	if (has_limit(r->outcome))
 		m->limit = r->limit;
 	(void)bytes_put(bytes_put((uint8_t *)(m + 1), r->value), r->client);
 }
@@ -178,7 +184,7 @@ void result_mail_take(const void *body, size_t bytes, struct result *ret)
 	CHECK(bytes >= sizeof(struct mail_result));
 	const struct mail_result *m = body;
 	const uint8_t *p = (const uint8_t *)(m + 1);
-	bool limit = m->outcome == OUT_LIMIT;
+	bool limit = has_limit((enum outcome)m->outcome);
 	*ret = (struct result){
 		.tag = m->tag,
 		.kind = (enum op_kind)m->kind,

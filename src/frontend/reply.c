@@ -311,6 +311,23 @@ static void reply_noquorum(struct buf *b, const struct result *r)
 		r->quorum, advice);
 }
 
+static void reply_unknown(struct buf *b, const struct result *r)
+{
+	const char *advice = "it may or may not have taken effect, repeat the same request to know";
+	const char *but = r->kind == OP_EXTEND   ? ", but only while your lease lasts"
+			  : r->kind == OP_UPDATE ? ": without TOKEN, NOTOWNER may mean that it has"
+						 : "";
+	if (r->limit != NULL) {
+		resp_error(b, "UNKNOWN too many %s; %s%s", r->limit, advice, but);
+		return;
+	}
+	const char *did = r->answered < r->quorum
+				  ? "confirmed in time"
+				  : "answered, too few of them confirmed (NODES tells who votes)";
+	resp_error(b, "UNKNOWN %u of %u masters %s, %u needed; %s%s", r->answered, r->masters, did,
+		r->quorum, advice, but);
+}
+
 void reply_no_copy(struct buf *b, bool of_one_key)
 {
 	resp_error(b,
@@ -336,17 +353,7 @@ __attribute__((cold)) static void reply_outcome(struct buf *b, const struct resu
 		reply_noquorum(b, r);
 		break;
 	case OUT_UNKNOWN:
-		resp_error(b,
-			"UNKNOWN %u of %u masters %s, %u needed; it may or may not have taken "
-			"effect, repeat the same request to know%s",
-			r->answered, r->masters,
-			r->answered < r->quorum
-				? "confirmed in time"
-				: "answered, too few of them confirmed (NODES tells who votes)",
-			r->quorum,
-			r->kind == OP_EXTEND   ? ", but only while your lease lasts"
-			: r->kind == OP_UPDATE ? ": without TOKEN, NOTOWNER may mean that it has"
-					       : "");
+		reply_unknown(b, r);
 		break;
 	case OUT_BUSY:
 		resp_error(b,

@@ -56,6 +56,21 @@ class FullMaster(TestCase):
                 eventually(lambda: in_batches(client, [("READ", key) for key in kept]) == [b"new"] * len(kept),
                            "master 3 shows every lock")
 
+    def test_a_value_without_room_names_the_limit(self) -> None:
+        """Danger: the client is sent to look who votes. Some of the keys belong to the other thread."""
+        with Cluster(1, threads=2, max_memory="1M", max_lease=LEASE_MS, **PATIENT) as cluster:
+            cluster.wait_active()
+            with cluster[1].client() as client:
+                keys = fill(client)[:40]
+                replies = client.pipeline([("UPDATE", key, "old", "x" * 4096) for key in keys])
+                refused = [key for key, reply in zip(keys, replies) if isinstance(reply, RespError)]
+                self.assertGreater(len(refused), 30)
+                for reply in replies:
+                    if isinstance(reply, RespError):
+                        self.assertWord(reply, "UNKNOWN")
+                        self.assertIn("--max-memory", str(reply))
+                self.assert_none_refused(client.pipeline([("RELEASE", key, "old") for key in refused]))
+
 
 if __name__ == "__main__":
     main()

@@ -4,6 +4,13 @@
 
 enum { TRIAL_RTTS = 6 }; /* in an attempt-time: a release may need four in 3/4 of it */
 
+/* Another master may have had room for the write, or may find some for a late copy of it. */
+__attribute__((cold)) static void lacked_room(struct engine *e, struct op *op)
+{
+	op_reply(e, op, OUT_UNKNOWN)->limit = "bytes for the --max-memory of a master";
+	op_free(e, op);
+}
+
 static void goal_failed(struct engine *e, struct op *op, enum outcome outcome)
 {
 	bool refused = outcome == OUT_NOTFOUND || outcome == OUT_NOTOWNER;
@@ -15,6 +22,8 @@ static void goal_failed(struct engine *e, struct op *op, enum outcome outcome)
 		return;
 	else if (op->kind == OP_RELEASE && (!refused || op->removed != 0))
 		release_fail(e, op, outcome);
+	else if (op->maybe && outcome == OUT_LIMIT)
+		lacked_room(e, op);
 	else /* something of ours may have changed: then nothing else may be claimed */
 		op_finish(e, op, op->maybe ? OUT_UNKNOWN : outcome);
 }

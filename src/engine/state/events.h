@@ -218,7 +218,7 @@ struct result {
 	uint64_t remaining_ns;
 	uint64_t held_ns;    /* READ*; RELEASE: 0 where it is not known */
 	uint64_t elapsed_ns; /* since asked_fast_ns */
-	const char *limit;   /* OUT_LIMIT: which */
+	const char *limit;   /* OUT_LIMIT: which. OUT_UNKNOWN: the same, if that is the cause */
 };
 
 enum effect_type {
