@@ -511,9 +511,11 @@ bool op_look_first(
 	struct request *rq, struct bytes key, bool to_add, struct result *ret, enum run *ret_run);
 /* OP_READ for each of argv[1..]; the reply is how many are held. */
 enum run op_start_exists(struct request *rq);
-/* NULL: as many are in flight as may be. */
+/* NULL: as many are in flight as may be, or there is no memory. */
 struct call *call_new(struct shard *s, struct client_conn *conn);
 /* Answer that. */
+enum run fail_no_call(struct request *rq);
+/* Answer that too many calls are in flight. */
 enum run fail_in_flight(struct request *rq);
 /* The same for somebody in this process. */
 struct call *call_new_guest(struct shard *s);

@@ -70,8 +70,7 @@ static bool calls_available(struct clients *c, uint32_t n)
 	return c->calls_max - c->calls_used >= n;
 }
 
-/* What call_new() takes next; NULL: as many are in flight as may be. It stays the next one while
- * others are freed. */
+/* What call_new() takes next, or NULL. It stays the next one while others are freed. */
 static inline struct call *next_call(struct clients *c)
 {
 	if (!calls_available(c, 1))
@@ -232,6 +231,14 @@ enum run fail_in_flight(struct request *rq)
 	return RUN_DONE;
 }
 
+enum run fail_no_call(struct request *rq)
+{
+	if (!calls_available(rq->c, 1))
+		return fail_in_flight(rq);
+	resp_error(rq->out, "LIMIT this node is out of memory; nothing changed, retry later");
+	return RUN_DONE;
+}
+
 /* What a client calls a wait of its connection: never used twice while a call is remembered. Like a
  * token, it stays exact in a double. */
 static uint64_t async_id(const struct call *call)
@@ -264,7 +271,7 @@ static enum run op_start_async(
 	}
 	struct call *call = call_new(rq->s, conn);
 	if (call == NULL)
-		return fail_in_flight(rq);
+		return fail_no_call(rq);
 	call->shard = (uint16_t)shard;
 	call->reply = options.reply;
 	call->async = true;
@@ -341,7 +348,7 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	if (at_once) {
 		const struct call *next = next_call(rq->c);
 		if (next == NULL)
-			return fail_in_flight(rq);
+			return fail_no_call(rq);
 		struct starting now = {.rq = rq,
 			.tag = tag_of(s, next->index, next->generation + 1),
 			.form = {options.token, options.reply, conn->resp3, waits},
@@ -355,7 +362,7 @@ enum run op_start(struct request *rq, struct event *ev, struct op_options option
 	}
 	struct call *call = call_new(s, conn);
 	if (call == NULL)
-		return fail_in_flight(rq);
+		return fail_no_call(rq);
 	call->note = options.note != NULL ? strdup(options.note) : NULL;
 	if ((options.note != NULL && call->note == NULL) || !pending_push(conn, &call->slot)) {
 		uint64_t tag = call_tag(s, call);
@@ -416,7 +423,7 @@ bool op_look_first(
 			return look_end(rq, RUN_CROWDED, ret_run);
 		struct call *call = call_new(s, conn);
 		if (call == NULL)
-			return look_end(rq, fail_in_flight(rq), ret_run);
+			return look_end(rq, fail_no_call(rq), ret_run);
 		call->shard = (uint16_t)shard;
 		call->look = true;
 		conn->look = LOOK_ASKED;

@@ -493,8 +493,7 @@ static enum run start(struct request *rq, struct ask *ask, unsigned first, unsig
 			call_free(rq->c, call);
 		free(g);
 		end_walk(s, ask);
-		resp_error(rq->out, "LIMIT too many commands in flight; retry later");
-		return RUN_DONE;
+		return fail_no_call(rq);
 	}
 	pending_set_barrier(conn, call->slot);
 	rq->c->turn_commands += TURN_COMMANDS_MAX; /* it may walk a table, or all connections */

@@ -15,7 +15,7 @@ struct call *control_call_new(struct request *rq, enum run *ret_run)
 	}
 	struct call *call = call_new(s, conn);
 	if (call == NULL) {
-		*ret_run = fail_in_flight(rq);
+		*ret_run = fail_no_call(rq);
 		return NULL;
 	}
 	*ret_run = RUN_PENDING;

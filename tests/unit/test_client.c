@@ -216,6 +216,20 @@ static void test_client_in_flight_limit_is_told(void **state)
 	expect_start(x, "$-1\r\n-LIMIT 1 commands in flight");
 }
 
+/* Danger: an operator looks for a flood of commands while the machine lacks memory. */
+static void test_client_without_memory_for_a_call_hears_so(void **state)
+{
+	(void)state;
+	struct wire *x = dial(0);
+	struct clients *c = x->s->clients;
+	uint32_t chunks_max = c->chunks_max;
+	c->chunks_max = 0; /* add_chunk() fails as if calloc() had */
+	queue(x, with("GET $", key_of(0, "a")));
+	feed(x);
+	expect_start(x, "-LIMIT this node is out of memory");
+	c->chunks_max = chunks_max;
+}
+
 static void test_client_crowded_mailbox_holds_input(void **state)
 {
 	(void)state;
@@ -728,6 +742,7 @@ int main(void)
 		TEST(test_client_gives_a_long_ring_back),
 		TEST(test_client_deep_pipeline_leaves_room_for_others),
 		TEST(test_client_in_flight_limit_is_told),
+		TEST(test_client_without_memory_for_a_call_hears_so),
 		TEST(test_client_crowded_mailbox_holds_input),
 		TEST(test_client_gone_cancels_what_waits),
 		TEST(test_client_late_result_meets_no_newer_call),
