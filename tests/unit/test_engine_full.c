@@ -517,6 +517,56 @@ static void table_after_many_splits_is_learned_and_copied(void **state)
 	}
 }
 
+enum { MANY_SLOTS = 1024 };
+
+static void one_of_eight_threads(struct engine_config *cfg)
+{
+	cfg->max_leases = 100000;
+	cfg->threads = chosen_threads = 8;
+	cfg->slots = MANY_SLOTS;
+	cfg->n_masters = 3;
+	cfg->replica = cfg->self == 4;
+	cfg->replica_interval_ms = 100;
+}
+
+/* Locks until one splits the index within a slot. Returns how many came before that one, and how
+ * far beyond the tightest limit that lets it in it has taken the table. */
+static unsigned locks_before_a_slot_splits(uint64_t *ret_beyond_bytes)
+{
+	struct fixture *f = fixture_new(3, one_of_eight_threads);
+	const struct engine *e = f->node[1].engine;
+	uint64_t before = 0;
+	unsigned locks = 0;
+	for (unsigned n = 0; 1U << e->table.leases.depth < 2U * MANY_SLOTS; locks++) {
+		before = table_net_bytes(e);
+		assert_int_equal(lock_next_of_first_thread(f, &n), OUT_OK);
+	}
+	*ret_beyond_bytes = table_net_bytes(e) - before - MAP_GROWTH_BYTES - sizeof(struct lease);
+	fixture_free(f);
+	return locks - 1;
+}
+
+/* Danger: the same where another thread has made the splits. Its directory is many times as large.
+ * It has taken its table back first, and with it the room that this thread had. */
+static void table_is_taken_back_after_the_splits_of_another_thread(void **state)
+{
+	(void)state;
+	uint64_t taken_bytes = 0;
+	unsigned locks = locks_before_a_slot_splits(&taken_bytes);
+	struct fixture *f = fixture_new(4, one_of_eight_threads);
+	for (unsigned i = 0, n = 0; i < locks; i++)
+		assert_int_equal(lock_next_of_first_thread(f, &n), OUT_OK);
+	for (unsigned id = 3; id <= 4; id++) {
+		f->node[id].cfg.max_bytes = table_net_bytes(f->node[1].engine) - taken_bytes;
+		fixture_resync(f, id);
+	}
+	fixture_run_ms(f, 10000);
+	assert_true(fixture_is_active(f, 3));
+	assert_int_equal(fixture_stats(f, 3).leases, locks);
+	assert_int_equal(fixture_stats(f, 4).slots_in_sync, fixture_stats(f, 4).slots);
+	fixture_free(f);
+}
+
 static struct budget net_budget, gross_budget;
 
 static void one_of_two_threads(struct engine_config *cfg)
@@ -564,6 +614,7 @@ int main(void)
 		cmocka_unit_test(full_table_is_learned_again),
 		cmocka_unit_test(full_table_is_learned_beside_an_old_long_value),
 		cmocka_unit_test(table_after_many_splits_is_learned_and_copied),
+		cmocka_unit_test(table_is_taken_back_after_the_splits_of_another_thread),
 		cmocka_unit_test(side_records_leave_other_threads_their_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

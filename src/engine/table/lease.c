@@ -104,19 +104,27 @@ void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear
  * it votes, or that a replica copies. */
 enum claim { CLAIM_NEW, CLAIM_HELD, CLAIM_BACK };
 
+/* Entries leave room for a split of the index, but the last one may have made several: what is
+ * taken back may take as much. That may have been in another shard, the only one to split a slot,
+ * with a directory of up to four places for each slot. */
+__attribute__((noinline)) static bool fits_back(struct engine *e, size_t more)
+{
+	size_t elsewhere = e->cfg.threads > 1 ? 4 * sizeof(uint32_t) * e->cfg.slots : 0;
+	size_t beyond = map_growth_max_bytes(&e->table.leases) + elsewhere;
+	uint64_t net = table_net_bytes(e) + more;
+	return net <= beyond || budget_fits(&e->table.budgets.bytes, net - beyond);
+}
+
 /* A master has to be able to take back what it had before a restart. So side records keep only new
- * locks out: they may overfill the budget, for a holder needs one to renew. And entries leave room
- * for a split of the index, but the last one may have made several: what is taken back may take as
- * much. */
+ * locks out: they may overfill the budget, for a holder needs one to renew. */
 static inline bool bytes_fit(struct engine *e, size_t more, enum claim claim)
 {
 	struct budgets *b = &e->table.budgets;
 	bool held = claim != CLAIM_NEW;
-	size_t beyond = claim == CLAIM_BACK ? map_growth_max_bytes(&e->table.leases) : 0;
-	more += claim == CLAIM_BACK ? 0 : MAP_GROWTH_BYTES;
-	uint64_t net = table_net_bytes(e) + more;
-	if ((held || budget_fits(&b->gross_bytes, table_bytes(e) + more)) &&
-		budget_fits(&b->bytes, net > beyond ? net - beyond : 0))
+	size_t ahead = more + MAP_GROWTH_BYTES;
+	if ((held || budget_fits(&b->gross_bytes, table_bytes(e) + ahead)) &&
+		(claim == CLAIM_BACK ? fits_back(e, more)
+				     : budget_fits(&b->bytes, table_net_bytes(e) + ahead)))
 		return true;
 	e->stats.memory_full++;
 	return false;
