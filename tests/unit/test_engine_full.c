@@ -398,19 +398,16 @@ static void full_table_fits_again_after_a_stop(void **state)
 }
 
 /* Danger: the same where the last lock has also doubled the directory of the index. */
-static void overfull_table_fits_again_after_a_stop(void **state)
+static void table_with_a_doubled_directory_fits_again(void **state)
 {
 	(void)state;
 	struct fixture *f = fixture_new(1, NULL);
-	uint64_t before = 0;
-	for (unsigned n = 0; f->node[1].engine->table.leases.depth < 4; n++) {
-		before = table_net_bytes(f->node[1].engine);
+	for (unsigned n = 0; f->node[1].engine->table.leases.depth < 4; n++)
 		assert_int_equal(
 			await(f, fixture_lock(f, 1, numbered("k", n), "v", TTL_MS)), OUT_OK);
-	}
-	uint64_t max_bytes = before + MAP_GROWTH_BYTES + sizeof(struct lease) + strlen("k9999v");
+	uint64_t max_bytes = table_net_bytes(f->node[1].engine);
 	fixture_free(f);
-	assert_true(fill_and_take_back(max_bytes, 1) > max_bytes);
+	assert_int_equal(fill_and_take_back(max_bytes, 1), max_bytes);
 }
 
 /* Danger: the same after a crash. A slot of this master does not vote until a lease has ended. The
@@ -479,19 +476,34 @@ static enum outcome lock_next_of_first_thread(struct fixture *f, unsigned *numbe
 	return await(f, fixture_lock(f, 1, key, "v", TTL_MS));
 }
 
-/* A limit that just lets in the lock that splits the index down to one slot and beyond. */
-static uint64_t limit_before_the_splits(void)
+struct span {
+	uint64_t before, after;
+};
+
+/* Around the lock that splits the index down to one slot and beyond. */
+static struct span bytes_around_the_splits(void)
 {
 	chosen_bytes = 0;
 	struct fixture *f = fixture_new(4, one_of_chosen_threads);
-	uint64_t before = 0;
+	const struct engine *e = f->node[1].engine;
+	struct span bytes = {0};
 	fixture_run_ms(f, 200);
-	for (unsigned n = 0; 1U << f->node[1].engine->table.leases.depth <= f->node[1].cfg.slots;) {
-		before = table_net_bytes(f->node[1].engine);
+	for (unsigned n = 0; 1U << e->table.leases.depth <= f->node[1].cfg.slots;) {
+		bytes.before = table_net_bytes(e);
 		assert_int_equal(lock_next_of_first_thread(f, &n), OUT_OK);
 	}
+	bytes.after = table_net_bytes(e);
 	fixture_free(f);
-	return before + MAP_GROWTH_BYTES + sizeof(struct lease) + strlen("k999999v");
+	return bytes;
+}
+
+static struct fixture *fill_first_thread(void)
+{
+	struct fixture *f = fixture_new(4, one_of_chosen_threads);
+	fixture_run_ms(f, 200);
+	for (unsigned n = 0; lock_next_of_first_thread(f, &n) == OUT_OK;)
+		continue;
+	return f;
 }
 
 /* Danger: the same with many threads. Their slots lie apart, so one lock may split the index
@@ -500,12 +512,9 @@ static void table_after_many_splits_is_learned_and_copied(void **state)
 {
 	(void)state;
 	for (chosen_threads = 4; chosen_threads <= THREADS_MAX; chosen_threads *= 2) {
-		chosen_bytes = limit_before_the_splits();
-		struct fixture *f = fixture_new(4, one_of_chosen_threads);
-		fixture_run_ms(f, 200);
-		for (unsigned n = 0; lock_next_of_first_thread(f, &n) == OUT_OK;)
-			continue;
-		assert_true(table_net_bytes(f->node[1].engine) > chosen_bytes + MAP_GROWTH_BYTES);
+		chosen_bytes = bytes_around_the_splits().after;
+		struct fixture *f = fill_first_thread();
+		assert_int_equal(table_net_bytes(f->node[1].engine), chosen_bytes);
 		fixture_resync(f, 3);
 		fixture_crash(f, 4);
 		fixture_restart(f, 4);
@@ -517,54 +526,35 @@ static void table_after_many_splits_is_learned_and_copied(void **state)
 	}
 }
 
-enum { MANY_SLOTS = 1024 };
-
-static void one_of_eight_threads(struct engine_config *cfg)
-{
-	cfg->max_leases = 100000;
-	cfg->threads = chosen_threads = 8;
-	cfg->slots = MANY_SLOTS;
-	cfg->n_masters = 3;
-	cfg->replica = cfg->self == 4;
-	cfg->replica_interval_ms = 100;
-}
-
-/* Locks until one splits the index within a slot. Returns how many came before that one, and how
- * far beyond the tightest limit that lets it in it has taken the table. */
-static unsigned locks_before_a_slot_splits(uint64_t *ret_beyond_bytes)
-{
-	struct fixture *f = fixture_new(3, one_of_eight_threads);
-	const struct engine *e = f->node[1].engine;
-	uint64_t before = 0;
-	unsigned locks = 0;
-	for (unsigned n = 0; 1U << e->table.leases.depth < 2U * MANY_SLOTS; locks++) {
-		before = table_net_bytes(e);
-		assert_int_equal(lock_next_of_first_thread(f, &n), OUT_OK);
-	}
-	*ret_beyond_bytes = table_net_bytes(e) - before - MAP_GROWTH_BYTES - sizeof(struct lease);
-	fixture_free(f);
-	return locks - 1;
-}
-
-/* Danger: the same where another thread has made the splits. Its directory is many times as large.
- * It has taken its table back first, and with it the room that this thread had. */
-static void table_is_taken_back_after_the_splits_of_another_thread(void **state)
+/* Danger: the splits take a thread beyond the limit. Others take the room that is freed meanwhile
+ * and do the same, and their tables never fit again. */
+static void splits_stay_within_the_memory(void **state)
 {
 	(void)state;
-	uint64_t taken_bytes = 0;
-	unsigned locks = locks_before_a_slot_splits(&taken_bytes);
-	struct fixture *f = fixture_new(4, one_of_eight_threads);
-	for (unsigned i = 0, n = 0; i < locks; i++)
-		assert_int_equal(lock_next_of_first_thread(f, &n), OUT_OK);
-	for (unsigned id = 3; id <= 4; id++) {
-		f->node[id].cfg.max_bytes = table_net_bytes(f->node[1].engine) - taken_bytes;
-		fixture_resync(f, id);
+	for (chosen_threads = 4; chosen_threads <= THREADS_MAX; chosen_threads *= 4) {
+		struct span splits = bytes_around_the_splits();
+		for (chosen_bytes = splits.after - 1; chosen_bytes > splits.before;
+			chosen_bytes -= MAP_GROWTH_BYTES) {
+			struct fixture *f = fill_first_thread();
+			assert_true(table_net_bytes(f->node[1].engine) <= chosen_bytes);
+			fixture_free(f);
+		}
 	}
-	fixture_run_ms(f, 10000);
-	assert_true(fixture_is_active(f, 3));
-	assert_int_equal(fixture_stats(f, 3).leases, locks);
-	assert_int_equal(fixture_stats(f, 4).slots_in_sync, fixture_stats(f, 4).slots);
-	fixture_free(f);
+}
+
+/* Danger: the same for the index of the names of clients. */
+static void names_stay_within_the_memory(void **state)
+{
+	(void)state;
+	chosen_bytes = 64 << 10;
+	for (unsigned i = 0; i < 100; i++, chosen_bytes += 211) {
+		struct fixture *f = fixture_new(1, chosen_memory);
+		struct engine *e = f->node[1].engine;
+		for (unsigned n = 0; name_take(e, bytes_str(numbered("client", n))) != 0; n++)
+			assert_true(table_net_bytes(e) <= chosen_bytes);
+		assert_true(e->table.names.n_segments > 1);
+		fixture_free(f);
+	}
 }
 
 static struct budget net_budget, gross_budget;
@@ -610,11 +600,12 @@ int main(void)
 		cmocka_unit_test(longer_value_in_the_same_room_is_written),
 		cmocka_unit_test(grown_locks_leave_room_for_the_index),
 		cmocka_unit_test(full_table_fits_again_after_a_stop),
-		cmocka_unit_test(overfull_table_fits_again_after_a_stop),
+		cmocka_unit_test(table_with_a_doubled_directory_fits_again),
 		cmocka_unit_test(full_table_is_learned_again),
 		cmocka_unit_test(full_table_is_learned_beside_an_old_long_value),
 		cmocka_unit_test(table_after_many_splits_is_learned_and_copied),
-		cmocka_unit_test(table_is_taken_back_after_the_splits_of_another_thread),
+		cmocka_unit_test(splits_stay_within_the_memory),
+		cmocka_unit_test(names_stay_within_the_memory),
 		cmocka_unit_test(side_records_leave_other_threads_their_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -84,11 +84,10 @@ static bool lock_another(void)
 		.has_ttl = true,
 		.client = bytes_str(client)};
 	const struct engine *e = t.f->node[1].engine;
-	uint64_t segments = e->table.leases.n_segments, before = table_bytes(e);
+	uint64_t segments = e->table.leases.n_segments;
 	bool locked = is_done(fixture_op(t.f, 1 + draw(MASTERS), lock));
 	if (e->table.leases.n_segments > segments)
-		t.tight_bytes = (unsigned)(before + MAP_GROWTH_BYTES + sizeof(struct lease) +
-					   lock.key.len + lock.value.len);
+		t.tight_bytes = (unsigned)table_bytes(e);
 	t.n_locks += locked;
 	return locked;
 }
@@ -201,6 +200,9 @@ static void replace_a_master(void)
 
 static void holders_outlast(void (*event)(void))
 {
+	for (unsigned id = 1; id <= MASTERS; id++)
+		expect(table_net_bytes(t.f->node[id].engine) <= t.max_bytes,
+			"a master is beyond its limit");
 	event();
 	for (const struct lock *l = t.locks; l < t.locks + t.n_locks; l++)
 		expect(is_done(fixture_extend(t.f, 1, l->key, value_of(l->value_bytes), TTL_MS)),

@@ -18,7 +18,6 @@ enum {
 	SPARE_DEPTH = 2,
 	DEPTH_LIMIT = 32, /* the bits above the home group's */
 };
-_Static_assert(1 << (MAP_SPLITS_AT_ONCE - 1) >= THREADS_MAX, "splits down to one slot of a shard");
 _Static_assert(MAP_SEGMENT_SLOTS <= UINT8_MAX, "a byte counts the entries of a segment");
 _Static_assert((MAP_ENTRIES_MAX / WORST_FILL + SPARE_SEGMENTS + UINT64_C(2) * SLOTS_MAX) *
 			       MAP_SEGMENT_GROUPS <=
@@ -75,7 +74,7 @@ size_t map_memory_bytes(uint64_t max_entries, unsigned parts)
 
 static void count_bytes(struct map *m)
 {
-	m->used_bytes = (sizeof(uint32_t) << m->depth) + (size_t)m->n_segments * MAP_GROWTH_BYTES;
+	m->used_bytes = map_directory_bytes(m) + (size_t)m->n_segments * MAP_GROWTH_BYTES;
 }
 
 void map_init(struct map *m, void *mem, uint64_t max_entries, unsigned parts, map_hash_fn *hash_of,
@@ -241,8 +240,12 @@ static bool can_part(const struct map *m, const struct entry *entries, unsigned 
 	return (differing >> 1) >> (63 - m->depth_max) != 0;
 }
 
-/* Split the segment of @hash in two by the next bit of the hash. False: that is not possible. */
-__attribute__((noinline)) static bool split(struct map *m, uint64_t hash)
+size_t map_doubling_bytes(const struct map *m, uint64_t hash)
+{
+	return m->seg_depth[map_segment(m, hash)] == m->depth ? map_directory_bytes(m) : 0;
+}
+
+__attribute__((noinline)) bool map_split(struct map *m, uint64_t hash)
 {
 	uint32_t low = map_segment(m, hash);
 	uint8_t depth = m->seg_depth[low];
@@ -272,13 +275,9 @@ __attribute__((noinline)) static bool split(struct map *m, uint64_t hash)
 	return true;
 }
 
-int map_insert(struct map *m, uint64_t hash, uint32_t value)
+/* The segment has room. */
+static inline void add(struct map *m, uint32_t segment, uint64_t hash, uint32_t value)
 {
-	uint32_t segment = map_segment(m, hash);
-	while (m->seg_count[segment] >= SPLIT_ABOVE && split(m, hash))
-		segment = map_segment(m, hash);
-	if (m->seg_count[segment] >= MAP_SEGMENT_SLOTS)
-		return -ENOSPC;
 	struct place at = first_free(m, segment, hash);
 	bool alone = map_match(&at.group->head, map_tag(hash)) == 0 &&
 		     !map_may_have_passed(&at.group->head, hash);
@@ -286,7 +285,26 @@ int map_insert(struct map *m, uint64_t hash, uint32_t value)
 	put(m, segment, at, (struct entry){hash, value});
 	if (!alone)
 		move_behind_equals(m, hash, &at.group->slots[at.slot]);
+}
+
+int map_insert(struct map *m, uint64_t hash, uint32_t value)
+{
+	uint32_t segment = map_segment(m, hash);
+	while (m->seg_count[segment] >= SPLIT_ABOVE && map_split(m, hash))
+		segment = map_segment(m, hash);
+	if (m->seg_count[segment] >= MAP_SEGMENT_SLOTS)
+		return -ENOSPC;
+	add(m, segment, hash, value);
 	return 0;
+}
+
+bool map_insert_without_split(struct map *m, uint64_t hash, uint32_t value)
+{
+	uint32_t segment = map_segment(m, hash);
+	if (m->seg_count[segment] >= SPLIT_ABOVE)
+		return false;
+	add(m, segment, hash, value);
+	return true;
 }
 
 uint64_t map_scan(const struct map *m, uint64_t cursor,

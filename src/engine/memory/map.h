@@ -123,17 +123,18 @@ void map_remove(struct map *m, uint64_t hash, uint32_t value);
 uint64_t map_scan(const struct map *m, uint64_t cursor,
 	void (*each)(void *arg, struct map_slot slot), void *arg);
 
-enum {
-	/* What a split adds to used_bytes, unless the directory doubles. */
-	MAP_GROWTH_BYTES = MAP_SEGMENT_GROUPS * sizeof(struct map_group) + 2,
-	/* The slots of a shard lie apart. One entry may split down to its slot, and then that. */
-	MAP_SPLITS_AT_ONCE = 7,
-};
+/* For an owner that finds room for each split first. One entry may take seven: the slots of a shard
+ * lie apart. A split adds MAP_GROWTH_BYTES and map_doubling_bytes() to used_bytes. */
+enum { MAP_GROWTH_BYTES = MAP_SEGMENT_GROUPS * sizeof(struct map_group) + 2 };
+size_t map_doubling_bytes(const struct map *m, uint64_t hash);
+/* False: the segment of @hash is due to split, and nothing has changed. */
+bool map_insert_without_split(struct map *m, uint64_t hash, uint32_t value);
+/* Split the segment of @hash in two by the next bit of the hash. False: that is not possible. */
+bool map_split(struct map *m, uint64_t hash);
 
-/* What one entry may have added to used_bytes, of evenly spread hashes. */
-static inline size_t map_growth_max_bytes(const struct map *m)
+static inline size_t map_directory_bytes(const struct map *m)
 {
-	return (size_t)MAP_SPLITS_AT_ONCE * MAP_GROWTH_BYTES + (sizeof(uint32_t) << m->depth);
+	return sizeof(uint32_t) << m->depth;
 }
 
 /* Aborts on a broken invariant. */

@@ -104,13 +104,14 @@ void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear
  * it votes, or that a replica copies. */
 enum claim { CLAIM_NEW, CLAIM_HELD, CLAIM_BACK };
 
-/* Entries leave room for a split of the index, but the last one may have made several: what is
- * taken back may take as much. That may have been in another shard, the only one to split a slot,
- * with a directory of up to four places for each slot. */
+enum { BACK_SLACK_BYTES = 9 * 1024 };
+
+/* What is taken back may go a little beyond the limit. The first master to report may have old,
+ * longer values. And a name that found no room before may come now, and double the directory of
+ * names, which is hardly larger than that of the entries. */
 __attribute__((noinline)) static bool fits_back(struct engine *e, size_t more)
 {
-	size_t elsewhere = e->cfg.threads > 1 ? 4 * sizeof(uint32_t) * e->cfg.slots : 0;
-	size_t beyond = map_growth_max_bytes(&e->table.leases) + elsewhere;
+	size_t beyond = BACK_SLACK_BYTES + map_directory_bytes(&e->table.leases);
 	uint64_t net = table_net_bytes(e) + more;
 	return net <= beyond || budget_fits(&e->table.budgets.bytes, net - beyond);
 }
@@ -146,6 +147,21 @@ bool lease_has_room(const struct engine *e, size_t data_bytes)
 	       table_net_bytes(e) + more <= e->table.budgets.bytes.mine;
 }
 
+/* Each split finds its room first. Else each shard of a full node could go beyond the limit in
+ * turn, and their tables would not fit again. */
+__attribute__((noinline)) static bool split_and_insert(
+	struct engine *e, uint64_t hash, uint32_t ref, enum claim claim)
+{
+	struct map *index = &e->table.leases;
+	do {
+		if (!bytes_fit(e, map_doubling_bytes(index, hash), claim))
+			return false;
+		if (!map_split(index, hash))
+			return map_insert(index, hash, ref) == 0;
+	} while (!map_insert_without_split(index, hash, ref));
+	return true;
+}
+
 /* Room for an entry of this key, in the table already; 0: none. */
 static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes, enum claim claim)
 {
@@ -161,7 +177,8 @@ static uint32_t entry_alloc(struct engine *e, uint64_t hash, size_t data_bytes, 
 		e->stats.memory_full++;
 		return 0;
 	}
-	if (map_insert(&e->table.leases, hash, ref) != 0) {
+	if (!map_insert_without_split(&e->table.leases, hash, ref) &&
+		!split_and_insert(e, hash, ref, claim)) {
 		arena_free(&e->table.arena, ref, bytes);
 		return 0;
 	}

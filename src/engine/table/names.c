@@ -33,6 +33,24 @@ static uint32_t refer_to(struct engine *e, uint32_t ref)
 	return ref;
 }
 
+static bool room_for(struct engine *e, size_t bytes)
+{
+	return budget_fits(&e->table.budgets.bytes, table_net_bytes(e) + bytes);
+}
+
+/* As for an entry, each split finds its room first. */
+static bool add_to_index(struct engine *e, uint64_t hash, uint32_t ref)
+{
+	struct map *index = &e->table.names;
+	while (!map_insert_without_split(index, hash, ref)) {
+		if (!room_for(e, MAP_GROWTH_BYTES + map_doubling_bytes(index, hash)))
+			return false;
+		if (!map_split(index, hash))
+			return map_insert(index, hash, ref) == 0;
+	}
+	return true;
+}
+
 uint32_t name_take(struct engine *e, struct bytes name)
 {
 	if (name.len == 0)
@@ -46,12 +64,11 @@ uint32_t name_take(struct engine *e, struct bytes name)
 	if (s != NULL)
 		return refer_to(e, s->value);
 	size_t bytes = sizeof(struct name) + name.len;
-	bool fits =
-		budget_fits(&e->table.budgets.bytes, table_net_bytes(e) + arena_block_bytes(bytes));
-	uint32_t ref = fits ? arena_alloc(&e->table.arena, bytes) : 0;
+	uint32_t ref =
+		room_for(e, arena_block_bytes(bytes)) ? arena_alloc(&e->table.arena, bytes) : 0;
 	if (ref == 0)
 		return 0; /* a lock without its client's name is better than none */
-	if (map_insert(&e->table.names, hash, ref) != 0) {
+	if (!add_to_index(e, hash, ref)) {
 		arena_free(&e->table.arena, ref, bytes);
 		return 0;
 	}
