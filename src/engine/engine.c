@@ -144,6 +144,8 @@ struct engine *engine_init(
 		.mine = cfg->gross_byte_budget != NULL ? 0 : bytes_mine};
 	map_init(
 		&e->table.names, base + l.names, cfg->max_leases + NAMES_IDLE_MAX, 1, name_hash, e);
+	uint64_t idle_names = bytes_mine / cfg->threads / IDLE_NAME_ROOM;
+	e->table.names_idle_max = idle_names < NAMES_IDLE_MAX ? idle_names : NAMES_IDLE_MAX;
 	wheel_init(&e->table.wheel, e->table.arena.base, ARENA_UNIT, offsetof(struct lease, wheel),
 		now->slow_ns);
 	wheel_init(&e->ops.wheel, e->ops.pool - e->ops.stride, e->ops.stride, 0, now->fast_ns);
@@ -502,7 +504,7 @@ void engine_step(
 uint64_t engine_wait_ns(const struct engine *e, const struct engine_time *now)
 {
 	if (e->ops.run_head != 0 || e->tickets.head != 0 || e->tickets.unswept != 0 ||
-		config_tick_due(e) || e->table.names_idle > NAMES_IDLE_MAX)
+		config_tick_due(e) || e->table.names_idle > e->table.names_idle_max)
 		return 0;
 	uint64_t wait_ns = UINT64_MAX;
 	const uint64_t slow_due[] = {wheel_next_ns(&e->table.wheel), tombs_next_ns(&e->table.tombs),

@@ -45,11 +45,9 @@ static void run_a_millisecond(struct fixture *f)
 }
 
 /* Each lock comes by a connection of its own. There is never more than one lease. */
-static void idle_names_do_not_fill_the_memory(void **state)
+static void lock_under_many_names(struct fixture *f, unsigned names)
 {
-	(void)state;
-	struct fixture *f = fixture_new(3, one_mebibyte);
-	for (unsigned port = 32768; port < 53000; port++) {
+	for (unsigned port = 32768; port < 32768 + names; port++) {
 		struct op_request lock = {.kind = OP_LOCK,
 			.key = bytes_str("k"),
 			.value = bytes_str("v"),
@@ -60,6 +58,28 @@ static void idle_names_do_not_fill_the_memory(void **state)
 		assert_int_equal(await(f, fixture_release(f, 1, "k", "v")), OUT_OK);
 		run_a_millisecond(f);
 	}
+}
+
+static void idle_names_do_not_fill_the_memory(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, one_mebibyte);
+	lock_under_many_names(f, 20232);
+	fixture_free(f);
+}
+
+/* The share of one of 64 threads in the least --max-memory. */
+static void small_share(struct engine_config *cfg)
+{
+	cfg->max_bytes = (1 << 20) / 64;
+}
+
+/* Danger: too few to be swept, they leave no room for one more, and an empty node says LIMIT. */
+static void idle_names_do_not_fill_a_small_share(void **state)
+{
+	(void)state;
+	struct fixture *f = fixture_new(3, small_share);
+	lock_under_many_names(f, 2 * NAMES_IDLE_MAX);
 	fixture_free(f);
 }
 
@@ -587,6 +607,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(idle_names_do_not_fill_the_memory),
+		cmocka_unit_test(idle_names_do_not_fill_a_small_share),
 		cmocka_unit_test(ended_leases_keep_no_master_from_voting),
 		cmocka_unit_test(extension_beside_full_masters_is_unknown),
 		cmocka_unit_test(repaired_locks_take_no_more_room),

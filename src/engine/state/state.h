@@ -29,7 +29,8 @@ enum {
 	TOMB_BUCKETS = 131072, /* of a shard: 1 MiB, which a core's cache holds */
 	LIMBO_MAX = 512,       /* blocks whose views may still be in effects */
 	STEP_BLOCKS = 96,      /* room kept for the blocks a batch of actions disposes of */
-	NAMES_IDLE_MAX = 1024, /* names without an entry that are kept */
+	NAMES_IDLE_MAX = 1024, /* names without an entry that are kept, ... */
+	IDLE_NAME_ROOM = 2048, /* ... but only one for so many bytes of a thread's share */
 	NAMES_SWEEP = 16,      /* and how many of the others go at a time */
 	EXPIRY_BATCH = 16,     /* entries whose end is looked at together */
 	STEP_EFFECTS = 40,     /* room kept for the effects of a batch of actions */
@@ -113,7 +114,7 @@ struct table {
 	uint64_t disposed_texts_bytes; /* of those, in blocks that the next step frees */
 	uint64_t voted_ns;             /* slow clock: the last promise was stored; 0: none yet */
 	struct map names;
-	uint64_t names_idle, names_cursor;
+	uint64_t names_idle, names_idle_max, names_cursor;
 	uint32_t last_name; /* found last, or 0: the locks of a pipeline have one client */
 	/* Attempts of this node's clients that were given up. */
 	struct map aborted_map;

@@ -101,7 +101,7 @@ static void pick_idle(void *arg, struct map_slot slot)
 
 void names_tick(struct engine *e)
 {
-	if (e->table.names_idle <= NAMES_IDLE_MAX)
+	if (e->table.names_idle <= e->table.names_idle_max)
 		return;
 	struct sweep w = {.e = e};
 	e->table.last_name = 0; /* it may go now */
