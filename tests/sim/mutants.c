@@ -257,6 +257,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ROOM_TEXTS] = "room-texts",
 	[MUTANT_ROOM_SIDES] = "room-sides",
 	[MUTANT_ROOM_INDEX] = "room-index",
+	[MUTANT_EXTEND_ROOMLESS] = "extend-roomless",
 	[MUTANT_ROOM_SPLIT] = "room-split",
 	[MUTANT_INDEX_IN_ORDER] = "index-in-order",
 	[MUTANT_INDEX_LEAVES_KEY] = "index-leaves-key",

@@ -120,11 +120,9 @@ static void ended_leases_keep_no_master_from_voting(void **state)
 	fixture_free(f);
 }
 
-/* Only master 1 has had room for a longer value. An idempotent lock extends at the others, and then
- * cannot write that value back. LIMIT would say that nothing has changed. */
-static void extension_beside_full_masters_is_unknown(void **state)
+/* Of three masters only the first has had room for a longer value of "k". */
+static struct fixture *with_a_lone_long_value(void)
 {
-	(void)state;
 	static char large[4001];
 	struct fixture *f = fixture_new(3, one_mebibyte);
 	memset(large, 'x', sizeof large - 1);
@@ -138,7 +136,45 @@ static void extension_beside_full_masters_is_unknown(void **state)
 	assert_int_equal(
 		fixture_reply(f, fixture_read(f, 1, "k", false))->value.len, strlen(large));
 	fixture_run_ms(f, 10000);
+	return f;
+}
+
+/* An idempotent lock extends at the others, and then cannot write that value back. LIMIT would say
+ * that nothing has changed. */
+static void extension_beside_full_masters_is_unknown(void **state)
+{
+	(void)state;
+	struct fixture *f = with_a_lone_long_value();
 	assert_int_equal(await(f, fixture_lock_idempotent(f, 2, "k", "v", TTL_MS, 0)), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+/* Danger: each renewal tries to write that value back before master 3 has answered. None succeeds,
+ * and the holder loses a lock that a majority extends. */
+static void holder_extends_beside_a_value_without_room(void **state)
+{
+	(void)state;
+	for (unsigned way_ms = 1; way_ms <= 100; way_ms *= 10) {
+		struct fixture *f = with_a_lone_long_value();
+		for (unsigned id = 1; id <= 2; id++)
+			f->way_ms[id][3] = f->way_ms[3][id] = way_ms;
+		for (unsigned i = 0; i < 6; i++) {
+			uint64_t tag = fixture_extend(f, 1 + i % 3, "k", "v", TTL_MS);
+			assert_int_equal(await(f, tag), OUT_OK);
+			fixture_run_ms(f, 500);
+		}
+		fixture_free(f);
+	}
+}
+
+/* Danger: the master that has extended and the one with the longer value pass for a majority. */
+static void value_without_room_is_no_vote_for_an_extension(void **state)
+{
+	(void)state;
+	struct fixture *f = with_a_lone_long_value();
+	fixture_pause(f, 3, true);
+	for (unsigned id = 1; id <= 2; id++)
+		assert_int_equal(await(f, fixture_extend(f, id, "k", "v", TTL_MS)), OUT_UNKNOWN);
 	fixture_free(f);
 }
 
@@ -610,6 +646,8 @@ int main(void)
 		cmocka_unit_test(idle_names_do_not_fill_a_small_share),
 		cmocka_unit_test(ended_leases_keep_no_master_from_voting),
 		cmocka_unit_test(extension_beside_full_masters_is_unknown),
+		cmocka_unit_test(holder_extends_beside_a_value_without_room),
+		cmocka_unit_test(value_without_room_is_no_vote_for_an_extension),
 		cmocka_unit_test(repaired_locks_take_no_more_room),
 		cmocka_unit_test(long_waits_leave_room_for_locks),
 		cmocka_unit_test(tickets_leave_room_for_locks),
