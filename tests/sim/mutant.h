@@ -287,7 +287,8 @@ enum mutant {
 	MUTANT_ROOM_TEXTS,        /* the texts of operations take the room of entries */
 	MUTANT_ROOM_SIDES,        /* side records take the room of locks that are held already */
 	MUTANT_ROOM_INDEX,        /* what is taken back leaves room for the index once more */
-	MUTANT_EXTEND_ROOMLESS,   /* an extension ends with the write that has found no room */
+	MUTANT_FULL_ENDS_WRITE,   /* an operation ends when its write meets a full master */
+	MUTANT_FULL_HASTY,        /* ... or begins again, and waits for no far master */
 	MUTANT_ROOM_SPLIT,        /* the index splits without asking for room */
 	MUTANT_INDEX_IN_ORDER,    /* the index of repairs goes by the hash of the key */
 	MUTANT_INDEX_LEAVES_KEY,  /* a repair that cannot begin frees its key after the step */

@@ -130,6 +130,7 @@ unit_tests = [
     ['waiter_succession', files('test_waiter_succession.c'), [fixture, engine_dep]],
     ['repair_dropped', files('test_repair_dropped.c'), [fixture, engine_dep]],
     ['engine_full', files('test_engine_full.c'), [fixture, engine_dep]],
+    ['full_minority', files('test_full_minority.c'), [fixture, engine_dep]],
     ['full_table_random', files('test_full_table_random.c'), [fixture, engine_dep]],
     ['waiter_refused', files('test_waiter_refused.c'), [fixture, engine_dep]],
     ['release_detour', files('test_release_detour.c'), [fixture, engine_dep]],

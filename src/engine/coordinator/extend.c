@@ -183,8 +183,7 @@ void extend_timeout(struct engine *e, struct op *op)
 	struct ballot uid = {0};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
 	bool in_time = round_in_window(e, op) && e->now.fast_ns < op->deadline_ns;
-	bool hears_all = op->no_room && in_time && round_is_awaited(e, op);
-	if (is_half_written(e, op, uid, acks) && !hears_all) {
+	if (is_half_written(e, op, uid, acks)) {
 		finish_write(e, op);
 	} else if (!in_time) {
 		refused(e, op, OUT_UNKNOWN);

@@ -427,17 +427,20 @@ static bool trial_is_split(const struct engine *e, const struct op *op)
 	       count_bits(op->answered) > e->masters.majority && e->now.fast_ns < op->deadline_ns;
 }
 
-/* A master has no room for the write that an EXTEND finishes. With one that the EXTEND has not
- * waited for, it may be a majority for the value before. An idempotent lock needs the write itself.
- */
-static bool extend_without_write(struct engine *e, struct op *op)
+/* A master has no room for this write. With those that were not waited for there may be a majority
+ * for it, or for an extension of the value before. */
+static bool far_masters_may_help(const struct engine *e, const struct op *op)
 {
-	if (op->goal != GOAL_EXTEND || op->adopting || op->no_room ||
-		round_count(e, op, VERDICT_LIMIT) == 0 || e->now.fast_ns >= op->deadline_ns)
-		return false;
-	op->no_room = true;
+	unsigned full = round_count(e, op, VERDICT_LIMIT);
+	bool needs_no_write = op->goal == GOAL_EXTEND && !op->adopting;
+	return full > 0 && (full < e->masters.blocking || needs_no_write) && !op->hears_all &&
+	       e->now.fast_ns < op->deadline_ns;
+}
+
+static void retry_with_all(struct engine *e, struct op *op)
+{
+	op->hears_all = true;
 	op_retry_later(e, op);
-	return true;
 }
 
 /* A majority cannot be had in this round any more. */
@@ -446,7 +449,7 @@ static void round_lost(struct engine *e, struct op *op)
 	bool contended =
 		meets_a_rival(e, op) || (round_count(e, op, VERDICT_PROMISE) > 0 &&
 						count_bits(op->answered) == e->cfg.n_masters);
-	if (resume_release(e, op) || extend_without_write(e, op))
+	if (resume_release(e, op))
 		return;
 	bool is_absent = round_count(e, op, VERDICT_ABSENT) >= e->masters.majority;
 	if (is_absent && op->removed != 0 && !op->idempotent && round_is_awaited(e, op))
@@ -455,6 +458,8 @@ static void round_lost(struct engine *e, struct op *op)
 		absent(e, op);
 	else if (finish_release(e, op))
 		return;
+	else if (far_masters_may_help(e, op))
+		retry_with_all(e, op);
 	else if (round_count(e, op, VERDICT_LIMIT) >= e->masters.blocking)
 		goal_failed(e, op, OUT_LIMIT);
 	else if (e->now.fast_ns < op->deadline_ns && contended)

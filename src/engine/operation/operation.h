@@ -96,7 +96,7 @@ void round_answer(struct engine *e, unsigned from_index, const struct msg *m);
 /* The round could go on, but the missing answers may save work. Wait two round trips for them. With
  * a @patience of 1, 2, 3, ... wait 25, 50, 100, ... ms for a far master: not long at once, for that
  * master may be dead. Beyond 25 ms the two round trips are at most twice the time of this round.
- * The answers of the round count for @window_ns. */
+ * The answers of the round count for @window_ns. With hears_all the patience is the greatest. */
 void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t window_ns);
 /* 0, unless an answer is a learned copy: masters further away may have accepted that value. Each
  * write-back lengthens the lease, and leaves learned copies for the next one. Also 0 in the last

@@ -41,6 +41,7 @@ void round_wait(struct engine *e, struct op *op, unsigned patience, uint64_t win
 {
 	/* Short of T_prom together with what follows, or rivals take turns in vain. */
 	const uint64_t moment_ns = PROMISE_CAP_MS * NS_PER_MS / 2;
+	patience = op->hears_all ? PATIENCE_MAX : patience;
 	patience = round_is_awaited(e, op) ? (unsigned)at_most(patience, PATIENCE_MAX) : 0;
 	/* The estimate is too long after a pause, and after rounds that waited for a far master. */
 	uint64_t took_ns = e->now.fast_ns - op->t0_ns;

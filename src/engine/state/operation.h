@@ -150,7 +150,7 @@ struct op {
 	uint8_t unanswered; /* LOCK WAIT: READs in a row that the queue owner has not answered */
 	bool yields;        /* LOCK WAIT: it has taken a ticket before its first attempt */
 	uint8_t patience;   /* LOCK: attempts since parking that waited in vain for a far master */
-	bool no_room;       /* EXTEND: a master had none for the write that it tried to finish */
+	bool hears_all;     /* a write has met a full master: rounds wait for the far ones */
 	bool races;         /* op_race() */
 	bool trial;         /* the PREPARE of this round asks for no promise */
 	bool looking;       /* the timer is for that, and not for an attempt; ... */
