@@ -1,11 +1,12 @@
 // Hold a Kubernetes manifest against the published schemas, and print it as JSON, an array of its objects.
-// usage: node manifest.js FILE          exit status 1 and a line for each fault
+// usage: NODE_PATH=FOLDER node manifest.js FILE          exit status 1 and a line for each fault
 // The schemas let unknown fields pass, as a cluster does that drops them: a field that no schema has looked at is one.
 const fs = require("fs");
 const path = require("path");
 const yaml = require("js-yaml");
 
-const schemas = path.join(path.dirname(require.resolve("kubernetes-models")), "_schemas");
+// The package exports its schemas to `import` alone, which ignores NODE_PATH. require() loads them by their path.
+const schemas = path.resolve(process.env.NODE_PATH, "kubernetes-models", "_schemas");
 
 function schemaOf({ apiVersion, kind }) {
     const [group, version] = apiVersion.includes("/") ? apiVersion.split("/") : ["core", apiVersion];
