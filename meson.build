@@ -2,15 +2,33 @@ project('locker', 'c',
     version: '0.1.0',
     license: 'MIT',
     meson_version: '>=1.0.0',
-    default_options: ['c_std=gnu17', 'warning_level=3', 'b_ndebug=false', 'buildtype=debugoptimized'])
+    # gnu2x is C23, by the only name that meson 1.0 has for it.
+    default_options: ['c_std=gnu2x', 'warning_level=3', 'b_ndebug=false', 'buildtype=debugoptimized'])
 
 cc = meson.get_compiler('c')
+least = {'gcc': '>=16', 'clang': '>=22'}
+if cc.get_id() not in least or not cc.version().version_compare(least[cc.get_id()])
+    error('locker needs GCC 16 or Clang 22, and this is @0@ @1@.'.format(cc.get_id(), cc.version()),
+        'Run tools/install_deps build, then tools/setup_build FOLDER: it picks the compiler and renews an old folder.')
+endif
+if get_option('c_std') not in ['gnu2x', 'gnu23']
+    error('locker is written in C23, and this build folder has c_std=@0@.'.format(get_option('c_std')),
+        'Give meson the option -D@0@c_std=gnu2x.'.format(meson.is_subproject() ? 'locker:' : ''))
+endif
+if cc.get_id() == 'gcc'
+    # Else `{.small = 1}` leaves the rest of a union as it was. Clang clears it unasked. See test_initializers.c.
+    add_project_arguments('-fzero-init-padding-bits=all', language: 'c')
+else # Clang also warns where a designator leads to the fields that are left out on purpose
+    add_project_arguments('-Wno-missing-field-initializers', language: 'c')
+endif
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 add_project_arguments(cc.get_supported_arguments(
     '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith', '-Wvla',
-    '-Wno-unused-parameter', '-Wno-gnu-empty-initializer', '-fno-common',
+    '-Wno-unused-parameter', '-Wflex-array-member-not-at-end',
     # GCC clears a struct by `rep stos`, whose start alone takes some 30 cycles.
     '-mmemset-strategy=vector_loop:1024:noalign,libcall:-1:noalign'), language: 'c')
+# Debuggers and the -dbgsym packages find symbols by it. Not every build of GCC asks for one.
+add_project_link_arguments('-Wl,--build-id', language: 'c')
 if get_option('debug')
     add_project_arguments('-fno-omit-frame-pointer', language: 'c')
 endif

@@ -71,17 +71,20 @@ def count_clusters(build):
 
 def make(build):
     """Build the programs as tools/run builds lockerd."""
-    if not os.path.exists(os.path.join(build, "build.ninja")):
-        # -g1: tests/test_release_binary.py looks into the same build, for names. No instruction differs by it.
-        subprocess.run(["meson", "setup", build, ROOT, "--buildtype=release", "-Db_lto=true", "-Dc_args=-g1",
-                        "-Dc_link_args=-g1", "-Dtests=disabled"], check=True, stdout=subprocess.DEVNULL)
+    # -g1: tests/test_release_binary.py looks into the same build, for names. No instruction differs by it.
+    options = ["--buildtype=release", "-Db_lto=true", "-Dc_args=-g1", "-Dc_link_args=-g1", "-Dtests=disabled"]
+    subprocess.run([os.path.join(ROOT, "tools/setup_build"), "--keep-options", build, *options],
+                   check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["ninja", "-C", build, "--quiet", "bench/engine_bench", "bench/shard_bench"],
                    check=True, stdout=sys.stderr)
 
 
 def compiler():
-    """What the numbers depend on: gcc 12.2 for x86_64."""
-    version = subprocess.run(["gcc", "-dumpfullversion"], capture_output=True, text=True, check=True)
+    """What the numbers depend on: gcc 16.2 for x86_64."""
+    name = subprocess.run([os.path.join(ROOT, "tools/compiler")], capture_output=True, text=True, check=True).stdout
+    version = subprocess.run([*name.split(), "-dumpfullversion"], capture_output=True, text=True, check=False)
+    if version.returncode != 0:  # no GCC
+        return f"{name.strip()} for {platform.machine()}"
     return f"gcc {version.stdout.strip().rpartition('.')[0]} for {platform.machine()}"
 
 
@@ -100,10 +103,10 @@ def main():
     options = parser.parse_args()
     with open(BUDGET, encoding="ascii") as file:
         budget = json.load(file)
+    subprocess.run([os.path.join(ROOT, "tools/install_deps"), "build", "count"], check=True)
     if options.check and budget["compiler"] != compiler():
         print(f"the budget is for {budget['compiler']}, this is {compiler()}")
         sys.exit(77)
-    subprocess.run([os.path.join(ROOT, "tools/install_deps"), "build", "count"], check=True)
     make(options.build)
     if options.clusters:
         count_clusters(options.build)

@@ -554,7 +554,7 @@ static bool setup(struct worker *w)
 		if (!w->tls)
 			return false;
 	}
-	w->codec_shared = w->codec->new (cfg);
+	w->codec_shared = w->codec->new(cfg);
 	w->conns = calloc(w->n_conns, sizeof *w->conns);
 	if (!w->conns || !w->codec_shared) {
 		(void)snprintf(l->why, sizeof l->why, "out of memory");

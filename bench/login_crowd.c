@@ -68,6 +68,15 @@ static void die(const char *what, const char *why)
 	exit(1);
 }
 
+static unsigned number(const char *text, unsigned max)
+{
+	char *end;
+	unsigned long n = strtoul(text, &end, 10);
+	if (n == 0 || n > max || *end != '\0')
+		die("no number, or one out of range", text);
+	return (unsigned)n;
+}
+
 static double seconds(clockid_t clock)
 {
 	struct timespec t;
@@ -231,7 +240,7 @@ static void find_nodes(char *list)
 		if (port)
 			*port++ = '\0';
 		*node = (struct sockaddr_in){.sin_family = AF_INET,
-			.sin_port = htons((uint16_t)(port ? atoi(port) : 0))};
+			.sin_port = htons((uint16_t)(port ? number(port, UINT16_MAX) : 0))};
 		if (!port || inet_pton(AF_INET, at, &node->sin_addr) != 1)
 			die("no IPv4 address and port", at);
 		(void)snprintf(names[n_nodes++], sizeof *names, "%s", at);
@@ -286,7 +295,7 @@ int main(int argc, char **argv)
 
 	if (argc < 3 || argc > 4)
 		return 2;
-	n_clients = (unsigned)atoi(argv[1]);
+	n_clients = number(argv[1], INT32_MAX);
 	lease_ms = argv[2];
 	clients = calloc(n_clients, sizeof *clients);
 	epoll_fd = epoll_create1(EPOLL_CLOEXEC);

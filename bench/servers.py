@@ -37,9 +37,10 @@ def _build(reconfigure: bool) -> None:
         subprocess.run(["meson", *words], check=True, stdout=subprocess.DEVNULL)
 
     for path, option in ((COUNTING, "-Db_pgo=generate"), (BUILD, "-Db_lto=true")):
-        if not (path / "build.ninja").exists():
-            meson("setup", path, ROOT, "--buildtype=release", "-Dtests=disabled", option)
-        elif reconfigure:
+        is_old = (path / "build.ninja").exists()
+        subprocess.run([ROOT / "tools/setup_build", path, "--buildtype=release", "-Dtests=disabled", option],
+                       check=True, stdout=subprocess.DEVNULL)
+        if is_old and reconfigure:
             meson("setup", "--reconfigure", path, ROOT)
     train = subprocess.run([ROOT / "tools/package.d/train", COUNTING, BUILD], capture_output=True, text=True,
                            check=False)

@@ -115,10 +115,10 @@ static ssize_t read_ask(nghttp2_session *session, int32_t id, uint8_t *buf, size
 }
 
 #define HEADER(n, v)                                                                               \
-	{                                                                                          \
-		.name = (uint8_t *)(uintptr_t)(n), .value = (uint8_t *)(uintptr_t)(v),             \
-		.namelen = strlen(n), .valuelen = strlen(v)                                        \
-	}
+	{.name = (uint8_t *)(uintptr_t)(n),                                                        \
+		.value = (uint8_t *)(uintptr_t)(v),                                                \
+		.namelen = strlen(n),                                                              \
+		.valuelen = strlen(v)}
 
 /* What nghttp2 has to say goes out, unless it is in the middle of listening. */
 static bool flush(struct etcd_talk *t, struct buf *out)

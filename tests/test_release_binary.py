@@ -6,6 +6,7 @@ import hashlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -50,10 +51,8 @@ SOUGHT = re.compile(r"^ *([0-9a-f]+):\t(?:(prefetch\w*)|"
 
 def make(build):
     """Build lockerd with optimisation, and with names for what is inlined. -Ddebug=true would be another program."""
-    if not (build / "build.ninja").exists():
-        subprocess.run(["meson", "setup", build, ROOT, "--buildtype=release", "-Db_lto=true",
-                        "-Dtests=disabled"], check=True, stdout=subprocess.DEVNULL)
-    subprocess.run(["meson", "configure", build, "-Dc_args=-g1", "-Dc_link_args=-g1"], check=True)
+    subprocess.run([ROOT / "tools/setup_build", build, "--buildtype=release", "-Db_lto=true", "-Dtests=disabled",
+                    "-Dc_args=-g1", "-Dc_link_args=-g1"], check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["ninja", "-C", build, "--quiet", "src/server/lockerd"], check=True, stdout=sys.stderr)
     return build / "src/server/lockerd"
 
@@ -72,7 +71,9 @@ def digest() -> str:
 
 def inlined_at(binary, addresses):
     """For each address the functions it is in, as file:function, the innermost first."""
-    text = subprocess.run(["addr2line", "-a", "-f", "-i", "-e", binary], input="\n".join(addresses),
+    # That of binutils does not find what Clang has inlined.
+    tool = shutil.which("llvm-addr2line-22") if b"clang version" in binary.read_bytes() else None
+    text = subprocess.run([tool or "addr2line", "-a", "-f", "-i", "-e", binary], input="\n".join(addresses),
                           capture_output=True, text=True, check=True).stdout
     found = []
     for block in re.split(r"^0x[0-9a-f]+\n", text, flags=re.M)[1:]:

@@ -14,7 +14,7 @@ HEADER = "#ifndef BY\n#define BY {}\n#endif\n"
 CHECKS = "Checks: '-*,cert-err33-c,{}'\nWarningsAsErrors: '*'\n"
 
 
-@unittest.skipUnless(shutil.which("clang-tidy") and shutil.which("clang"), "needs clang and clang-tidy")
+@unittest.skipUnless(shutil.which("clang-tidy-22"), "needs clang-tidy-22")
 class Record(unittest.TestCase):
     def setUp(self) -> None:
         folder = tempfile.TemporaryDirectory()
@@ -32,7 +32,8 @@ class Record(unittest.TestCase):
 
     def compile_with(self, option: str) -> None:
         self.write("compile_commands.json", json.dumps(
-            [{"directory": str(self.folder), "file": "a.c", "command": f"clang {option} -MD -MF a.d -o a.o -c a.c"}]))
+            [{"directory": str(self.folder), "file": "a.c",
+              "command": f"clang-22 {option} -MD -MF a.d -o a.o -c a.c"}]))
 
     def tidy(self, *words: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([sys.executable, TIDY, *words, ".", "record", "a.c"], cwd=self.folder,

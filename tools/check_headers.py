@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fail when a header needs another to come before it, or cannot come twice.
+"""Fail when a header needs another to come before it, or cannot come twice, or is public and no C11.
 
 usage: check_headers.py ROOT COMPILER...
 """
@@ -13,8 +13,10 @@ import sys
 def complaint(root, compiler, header):
     """What the compiler says about the header alone and twice; empty when all is well."""
     line = f'#include "{header}"\n'
+    # Programs in C11 include the public headers.
+    standard = ["-std=c11", "-pedantic"] if header.is_relative_to(root / "include") else ["-std=gnu23"]
     done = subprocess.run(
-        [*compiler, "-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter",
+        [*compiler, *standard, "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Wno-unused-parameter",
          "-Werror", "-fsyntax-only", f"-I{root / 'src'}", f"-I{root / 'include'}",
          f"-I{header.parent}", "-x", "c", "-"],
         input=line * 2, capture_output=True, text=True, check=False)

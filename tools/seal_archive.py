@@ -30,7 +30,9 @@ def seal(archive: pathlib.Path, compiler: list[str]) -> None:
 
     with tempfile.TemporaryDirectory(dir=archive.parent) as folder:
         whole, sealed = pathlib.Path(folder, f"{archive.stem}.o"), pathlib.Path(folder, archive.name)
-        subprocess.run([*compiler, "-r", "-nostdlib", "-o", whole, "-Wl,--whole-archive", archive], check=True)
+        # Without groups of sections: of one that both libraries have, the user's linker would drop the second.
+        subprocess.run([*compiler, "-r", "-nostdlib", "-Wl,--force-group-allocation", "-o", whole,
+                        "-Wl,--whole-archive", archive], check=True)
         subprocess.run([tool("objcopy"), "--wildcard", f"--keep-global-symbol={PUBLIC}",
                         f"--weaken-symbol={IN_BOTH_LIBRARIES}", whole], check=True)
         subprocess.run([tool("ar"), "rcsD", sealed, whole], check=True)

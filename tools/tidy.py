@@ -24,12 +24,8 @@ SLOW_SECONDS = 0.7  # a quicker file is not worth a row
 HEAD = "# tools/lint --record: these files have passed the analyzer (tools/tidy.py)"
 # The analyzer allocates all the time: huge pages and a larger cache save a tenth.
 ENV = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096"}
-# .clang-tidy is written for version 14. In later ones these object to plain C as container_of() has it, or do
-# not know that a failed assertion of cmocka ends a test.
-LATER_CHECKS = ("bugprone-assignment-in-if-condition", "bugprone-casting-through-void",
-                "bugprone-inc-dec-in-conditions", "bugprone-multi-level-implicit-pointer-conversion",
-                "clang-analyzer-core.NonNullParamChecker", "clang-analyzer-optin.core.EnumCastOutOfRange",
-                "clang-analyzer-unix.StdCLibraryFunctions", "clang-analyzer-unix.Stream")
+TIDY = "clang-tidy-22"
+NOISE = re.compile(r"(?m)^(\d+ warnings? (generated|treated)|\[\d+/\d+\] .*Processing file).*\n")
 
 Command = dict[str, str]  # of compile_commands.json
 
@@ -66,7 +62,7 @@ def inputs_of(command: Command) -> list[bytes]:
 class Tidy:
     def __init__(self, build: pathlib.Path, rows: dict[str, str]) -> None:
         self.rows = rows
-        self.version = re.findall(r"version \S+", output(["clang-tidy", "--version"]))[0]
+        self.version = re.findall(r"version \S+", output([TIDY, "--version"]))[0]
         commands = distinct_commands(build)
         self.database = build / "once"
         self.database.mkdir(exist_ok=True)
@@ -88,16 +84,12 @@ class Tidy:
         return f"{digest.hexdigest()[:16]} {file}"
 
     def check(self, file: str, recording: bool) -> Result:
-        """One file at a time: clang-tidy 14 takes va_start() of a second file for something else."""
         row = self.row_of(file) if recording or file in self.rows else None
-        off = ["clang-analyzer-*"] if row is not None and row == self.rows.get(file) else []
-        if not self.version.startswith("version 14."):
-            off += LATER_CHECKS
-        less = ["--checks=" + ",".join(f"-{check}" for check in off)] if off else []
+        less = ["--checks=-clang-analyzer-*"] if row is not None and row == self.rows.get(file) else []
         begin = time.monotonic()
-        done = subprocess.run(["clang-tidy", "--quiet", "-p", str(self.database), *less, file], env=ENV,
+        done = subprocess.run([TIDY, "--quiet", "-p", str(self.database), *less, file], env=ENV,
                               check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
-        print(re.sub(r"(?m)^\d+ warnings? (generated|treated).*\n", "", done.stdout), end="", flush=True)
+        print(NOISE.sub("", done.stdout), end="", flush=True)
         slow = file in self.rows or time.monotonic() - begin > SLOW_SECONDS
         return Result(done.returncode == 0, row if done.returncode == 0 and slow else None)
 

@@ -48,4 +48,4 @@ static inline void list_move_tail(struct list *head, struct list *n)
 	list_add_tail(head, n);
 }
 
-#define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
+#define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))

@@ -415,7 +415,7 @@ static void on_status(struct engine *e, enum node_status status, uint64_t floor_
  * slot does not vote would keep it from being learnt. */
 __attribute__((noinline)) static void tick_in_turns(struct engine *e)
 {
-	static void (*const parts[])(struct engine * e) = {config_tick, ops_tick, leases_tick,
+	static void (*const parts[])(struct engine *e) = {config_tick, ops_tick, leases_tick,
 		recovery_tick, repairs_tick, silence_tick, tickets_tick, logs_tick, copies_tick};
 	const unsigned n = sizeof parts / sizeof parts[0];
 	for (unsigned i = 0; i < n; i++) {

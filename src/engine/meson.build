@@ -1,4 +1,4 @@
-# The engine is plain C11: whatever the rest of the tree may use, it needs no more than that.
+# The engine is C23 without the GNU dialect, whatever the rest of the tree may use.
 # Folders in the order of who may call whom, the lowest first.
 engine_files = [
     'memory/arena.c', 'memory/budget.c', 'memory/map.c', 'memory/tomb.c', 'memory/wheel.c',
@@ -15,6 +15,6 @@ engine_files = [
     'engine.c', 'linger.c', 'peek.c', 'saved.c', 'scan.c', 'validate.c']
 engine_sources = files(engine_files)
 engine_lib = static_library('engine', engine_sources,
-    include_directories: inc, dependencies: [wire_dep, base_dep], override_options: ['c_std=c11'])
+    include_directories: inc, dependencies: [wire_dep, base_dep], override_options: ['c_std=c2x'])
 engine_dep = declare_dependency(link_with: engine_lib, dependencies: [wire_dep, base_dep],
     include_directories: inc)

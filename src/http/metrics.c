@@ -220,10 +220,12 @@ static void write_stats(const struct resp_value *stats, struct buf *b)
 	const struct row *unwritten = NULL; /* the row with the head of this metric */
 	for (size_t i = 0; i < COUNT(stats_rows); i++) {
 		const struct row *row = &stats_rows[i];
+		if (row->metric == NULL)
+			continue;
 		if (row->help != NULL)
 			unwritten = row;
 		const struct resp_value *v = value_of(stats, row->field);
-		if (row->metric == NULL || v == NULL || v->num < 0)
+		if (v == NULL || v->num < 0)
 			continue;
 		if (v->num == 0 &&
 			(ends(row->metric, "_limit") || ends(row->metric, "_limit_bytes")))

@@ -73,7 +73,7 @@ static int offer_key(SSL *ssl, const EVP_MD *md, const unsigned char **ret_name,
 	struct tls *t = connection_of(ssl);
 	const struct tls_nodes_rules *r = rules_of(t);
 	const struct secret *s = &r->secrets.v[0];
-	static _Thread_local char name[NAME_MAX_BYTES + SECRET_ID_BYTES + 1];
+	static thread_local char name[NAME_MAX_BYTES + SECRET_ID_BYTES + 1];
 	char pair[NAME_MAX_BYTES];
 	*ret = NULL;
 	*ret_name = NULL;
@@ -102,6 +102,7 @@ static const struct secret *find_secret(const struct tls_nodes_rules *r, const c
 static bool read_ids(const char *text, unsigned *ret_dialler, unsigned *ret_dialled)
 {
 	char again[16];
+	/* NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): compared below */
 	if (sscanf(text, "%3u>%3u", ret_dialler, ret_dialled) != 2)
 		return false;
 	(void)snprintf(again, sizeof again, "%u>%u", *ret_dialler, *ret_dialled);

@@ -16,8 +16,7 @@ enum {
 	PAUSE_MS = 1000,  /* between two tries */
 };
 
-struct
-try {
+struct try {
 	const struct join *from;
 	struct tls *tls; /* NULL: plain */
 	int fd;

@@ -20,7 +20,7 @@ enum {
 	REASON_MAX_BYTES = sizeof(((struct hello *)0)->reason) - 1,
 };
 
-static const uint8_t hello_magic[8] = "locker\r\n";
+[[gnu::nonstring]] static const uint8_t hello_magic[8] = "locker\r\n";
 
 _Static_assert(HELLO_PREFIX_BYTES + COMMON_BYTES + REASON_MAX_BYTES + FIXED_BYTES +
 			       (int)MEMBER_ADDR_MAX_BYTES + CLUSTER_NAME_MAX_BYTES +

@@ -18,9 +18,11 @@ def run(*command: str) -> "subprocess.CompletedProcess[str]":
 
 
 def build(folder: str) -> None:
+    # The release was written for a GCC that clears a whole union.
+    flag = "" if "clang" in os.environ.get("CC", "") else "-fzero-init-padding-bits=all"
     for command in (f"git -C '{ROOT}' archive {RELEASED} | tar x -C '{folder}'",
                     f"rm -rf '{folder}/build'",
-                    f"meson setup '{folder}/build' '{folder}' --buildtype=plain -Dtests=disabled",
+                    f"meson setup '{folder}/build' '{folder}' --buildtype=plain -Dtests=disabled -Dc_args={flag}",
                     f"ninja -C '{folder}/build' src/server/lockerd"):
         done = run("sh", "-c", command)
         if done.returncode != 0:

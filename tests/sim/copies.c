@@ -41,7 +41,7 @@ static void hide(struct world *w, unsigned id, unsigned k)
 	n->shown[k] = (struct ballot){0};
 	if (i == NULL)
 		return;
-	i->on &= (uint16_t) ~(1u << id);
+	i->on &= (uint16_t)~(1u << id);
 	bool given_up =
 		n->up && is_master(w, id) && clock_read(&n->slow, w->now) < n->shown_end_ns[k];
 	i->doubtful = i->doubtful || !given_up;

@@ -102,8 +102,8 @@ static void check_quorums(struct world *w)
 static bool follows(const struct world *w, const struct shape *old, const struct shape *new)
 {
 	bool may_be_empty = (old->masters & w->abstained) != 0;
-	uint16_t joined = new->masters &(uint16_t)~old->masters;
-	uint16_t departed = old->masters & (uint16_t) ~new->masters;
+	uint16_t joined = new->masters & (uint16_t)~old->masters;
+	uint16_t departed = old->masters & (uint16_t)~new->masters;
 	uint16_t replicas = new->replicas ^ old->replicas;
 	if (joined == 0 && departed == 0)
 		return old->masters_epoch == new->masters_epoch && old->joined == new->joined &&
@@ -112,7 +112,7 @@ static bool follows(const struct world *w, const struct shape *old, const struct
 	return count_bits(joined | departed) == 1 && new->masters_epoch == new->epoch &&
 	       (joined == 0 ? new->joined == 0 : joined == 1u << new->joined) &&
 	       (departed == 0 ? new->departed == 0 : departed == 1u << new->departed) &&
-	       (replicas & (uint16_t) ~(joined | departed)) == 0;
+	       (replicas & (uint16_t)~(joined | departed)) == 0;
 }
 
 void epochs_see(struct world *w, unsigned id, const struct membership *m)

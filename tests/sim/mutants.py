@@ -70,10 +70,9 @@ def usage(sentence):
 
 def build():
     print("building in build-torture", flush=True)
-    steps = [["tools/install_deps", "build", "test"]]
-    if not os.path.exists(os.path.join(BUILD, "build.ninja")):
-        steps.append(["meson", "setup", BUILD, "--buildtype=release", "-Dtests=enabled"])
-    steps.append(["ninja", "-C", BUILD, "tests/sim/sim_mutants"])
+    steps = [["tools/install_deps", "build", "test"],
+             ["tools/setup_build", BUILD, "--buildtype=release", "-Dtests=enabled"],
+             ["ninja", "-C", BUILD, "tests/sim/sim_mutants"]]
     for words in steps:
         done = subprocess.run(words, cwd=ROOT, check=False, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)

@@ -125,7 +125,7 @@ static void change_masters(const struct spaced *s)
 	uint16_t spare = all & (uint16_t)~masters;
 	unsigned leaves = another_master(s);
 	if (count_bits(masters) > 3)
-		masters &= (uint16_t) ~(1u << leaves);
+		masters &= (uint16_t)~(1u << leaves);
 	else if (spare != 0)
 		masters |= (uint16_t)(1u << change_pick(w, spare));
 	struct members_target t = change_target(masters, 0, false);
@@ -250,7 +250,7 @@ static void upgrade(struct spaced *s, unsigned id)
 	struct world *w = s->w;
 	TRACE(w, "*** %s: %u", names[UPGRADED], id);
 	s->node = w->master[w->master[0] == id];
-	w->older &= (uint16_t) ~(1U << id);
+	w->older &= (uint16_t)~(1U << id);
 	node_stop(w, id);
 	uint64_t until = w->now + 4 * (probe_longest_ms(w) * MS + 5 * attempt_ns(w)) + 5 * SEC;
 	while (!w->over && (!w->node[id].up || !spaced_masters_work(w))) {

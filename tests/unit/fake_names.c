@@ -32,7 +32,7 @@ int getaddrinfo(const char *restrict host, const char *restrict port,
 	struct {
 		struct addrinfo info;
 		struct sockaddr_in address;
-	} * found;
+	} *found;
 	struct in_addr address = {.s_addr = htonl(INADDR_LOOPBACK)};
 	bool is_name = inet_pton(AF_INET, host, &address) != 1;
 

@@ -17,6 +17,7 @@ members_world = declare_dependency(link_whole: static_library('members_world', '
 unit_tests = [
     ['buf', files('test_buf.c'), [base_dep]],
     ['bytes', files('test_bytes.c'), [base_dep]],
+    ['initializers', files('test_initializers.c'), [base_dep]],
     ['log', files('test_log.c'), [base_dep]],
     ['address', files('test_address.c'), [liblocker_inside_dep]],
     ['script_plan', files('test_script_plan.c'), [shard_dep]],
@@ -301,7 +302,7 @@ if not get_option('fuzz') and add_languages('cpp', required: false, native: fals
     # The static ones share a program's names with one another, also those of what is inside.
     foreach t : [['locker_cpp', [liblocker_dep, liblockernode_dep]],
         ['locker_cpp_static', [liblocker_inside_dep, liblockernode_inside_dep]]]
-        test(t[0], executable('compile_' + t[0], 'compile_locker.cpp', dependencies: t[1]),
+        test(t[0], executable('compile_' + t[0], 'compile_locker.cpp', cpp_args: '-std=c++23', dependencies: t[1]),
             suite: 'unit', timeout: 60)
     endforeach
 endif

@@ -232,8 +232,8 @@ static void test_client_nodes_info(void **state)
 		"slots_in_sync:64\r\n", "followers:20\r\n", "log_records:40\r\n", "log_sent:60\r\n",
 		"log_gaps:80\r\n", "copied:100\r\n", "snapshots:120\r\n",
 		"messages_other_epoch:7\r\n", "\r\nrole:master\r\nconnected_slaves:0\r\n",
-		"peer2:state=active,role=master,epoch=5,slots_voting=63,slots_in_sync=62,lag_ms=-1,"
-		"address=127.0.0.1:7502,",
+		("peer2:state=active,role=master,epoch=5,slots_voting=63,slots_in_sync=62,"
+		 "lag_ms=-1,address=127.0.0.1:7502,"),
 		"peer4:state=down,role=replica,"};
 	for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
 		expect_has(x, lines[i]);

@@ -31,7 +31,7 @@ static int dial(struct locker_node *node)
 	char address[64];
 	struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	locker_node_address(node, address, sizeof address);
-	to.sin_port = htons((uint16_t)atoi(strrchr(address, ':') + 1));
+	to.sin_port = htons((uint16_t)strtoul(strrchr(address, ':') + 1, NULL, 10));
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(connect(fd, (struct sockaddr *)&to, sizeof to), 0);
 	return fd;

@@ -30,7 +30,7 @@ static const char *told(const struct fixture *f, uint64_t tag)
 				text + n, sizeof text - n, " outcome%d", r->r.outcome);
 		else
 			n += (size_t)snprintf(text + n, sizeof text - n, "%s%c%s", n > 0 ? " " : "",
-				"GUREL"[r->r.event], r -> value);
+				"GUREL"[r->r.event], r->value);
 	}
 	return text;
 }

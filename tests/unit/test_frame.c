@@ -93,17 +93,27 @@ static void test_frame_header_refuses_what_is_no_frame(void **state)
 		unsigned bytes;
 		uint64_t v;
 	} wrong[] = {
-		{0, 4, 0}, {0, 4, 0x464b434d}, /* magic */
-		{4, 4, 0}, {4, 4, FRAME_HEADER_BYTES - 1}, {4, 4, FRAME_MAX_BYTES + 1},
-		{4, 4, UINT32_MAX}, {4, 4, FRAME_HEADER_BYTES}, /* length */
-		{8, 4, 0}, {8, 4, 5}, {8, 4, UINT32_MAX},       /* count for 100 bytes */
-		{12, 1, 0},                                     /* node */
-		{13, 1, 0}, {13, 1, NODE_STATUS_MAX + 1},       /* status */
-		{14, 2, SLOTS_MAX + 1},                         /* slots_voting */
-		{80, 2, SLOTS_MAX + 1}, {80, 2, UINT16_MAX},    /* slots_in_sync */
-		{82, 2, 1}, {88, 8, UINT64_C(1) << 63},         /* reserved */
-		{64, 8, UINT64_C(1) << 62},                     /* held_ns */
-		{72, 8, BALLOT_MAX + 1}, {72, 8, UINT64_MAX},   /* hlc_n */
+		{0, 4, 0},
+		{0, 4, 0x464b434d}, /* magic */
+		{4, 4, 0},
+		{4, 4, FRAME_HEADER_BYTES - 1},
+		{4, 4, FRAME_MAX_BYTES + 1},
+		{4, 4, UINT32_MAX},
+		{4, 4, FRAME_HEADER_BYTES}, /* length */
+		{8, 4, 0},
+		{8, 4, 5},
+		{8, 4, UINT32_MAX}, /* count for 100 bytes */
+		{12, 1, 0},         /* node */
+		{13, 1, 0},
+		{13, 1, NODE_STATUS_MAX + 1}, /* status */
+		{14, 2, SLOTS_MAX + 1},       /* slots_voting */
+		{80, 2, SLOTS_MAX + 1},
+		{80, 2, UINT16_MAX}, /* slots_in_sync */
+		{82, 2, 1},
+		{88, 8, UINT64_C(1) << 63}, /* reserved */
+		{64, 8, UINT64_C(1) << 62}, /* held_ns */
+		{72, 8, BALLOT_MAX + 1},
+		{72, 8, UINT64_MAX}, /* hlc_n */
 	};
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
 		uint8_t bytes[FRAME_HEADER_BYTES + 100] = {0};

@@ -197,25 +197,39 @@ static void test_hello_refuses_wrong_bytes(void **state)
 		unsigned bytes;
 		uint64_t v;
 	} wrong[] = {
-		{8, 4, 0}, {8, 4, 4}, {8, 4, HELLO_MAX_BYTES - HELLO_PREFIX_BYTES + 1},
-		{8, 4, UINT32_MAX},                                                /* length */
-		{AT_BODY + 2, 1, 0},                                               /* node */
-		{AT_BODY + 3, 1, 1 << 2},                                          /* flags */
-		{AT_BODY + 4, 1, 1}, {AT_BODY + 4, 1, 200}, {AT_BODY + 4, 1, 255}, /* reason */
-		{AT_FIXED, 1, 0}, {AT_FIXED, 1, NODE_STATUS_MAX + 1},              /* status */
-		{AT_FIXED + 1, 1, 2}, {AT_FIXED + 1, 1, 4},
-		{AT_FIXED + 1, 1, MEMBER_ADDR_MAX_BYTES + 1}, {AT_FIXED + 1, 1, 255}, /* address */
-		{AT_FIXED + 2, 1, 0}, {AT_FIXED + 2, 1, 3}, {AT_FIXED + 2, 1, 5},
-		{AT_FIXED + 2, 1, CLUSTER_NAME_MAX_BYTES + 1},            /* cluster length */
-		{AT_FIXED + 3, 1, 1},                                     /* reserved */
-		{AT_FIXED + 4, 2, THREADS_MAX},                           /* link_index */
-		{AT_FIXED + 6, 2, 0}, {AT_FIXED + 6, 2, THREADS_MAX + 1}, /* threads */
-		{AT_FIXED + 32, 8, SPAN_MAX_NS + 1},                      /* held_ns */
-		{AT_ADDR + 1, 1, 0}, {AT_ADDR + 1, 1, ' '}, {AT_ADDR + 1, 1, 0x7f},
+		{8, 4, 0},
+		{8, 4, 4},
+		{8, 4, HELLO_MAX_BYTES - HELLO_PREFIX_BYTES + 1},
+		{8, 4, UINT32_MAX},       /* length */
+		{AT_BODY + 2, 1, 0},      /* node */
+		{AT_BODY + 3, 1, 1 << 2}, /* flags */
+		{AT_BODY + 4, 1, 1},
+		{AT_BODY + 4, 1, 200},
+		{AT_BODY + 4, 1, 255}, /* reason */
+		{AT_FIXED, 1, 0},
+		{AT_FIXED, 1, NODE_STATUS_MAX + 1}, /* status */
+		{AT_FIXED + 1, 1, 2},
+		{AT_FIXED + 1, 1, 4},
+		{AT_FIXED + 1, 1, MEMBER_ADDR_MAX_BYTES + 1},
+		{AT_FIXED + 1, 1, 255}, /* address */
+		{AT_FIXED + 2, 1, 0},
+		{AT_FIXED + 2, 1, 3},
+		{AT_FIXED + 2, 1, 5},
+		{AT_FIXED + 2, 1, CLUSTER_NAME_MAX_BYTES + 1}, /* cluster length */
+		{AT_FIXED + 3, 1, 1},                          /* reserved */
+		{AT_FIXED + 4, 2, THREADS_MAX},                /* link_index */
+		{AT_FIXED + 6, 2, 0},
+		{AT_FIXED + 6, 2, THREADS_MAX + 1},  /* threads */
+		{AT_FIXED + 32, 8, SPAN_MAX_NS + 1}, /* held_ns */
+		{AT_ADDR + 1, 1, 0},
+		{AT_ADDR + 1, 1, ' '},
+		{AT_ADDR + 1, 1, 0x7f},
 		{AT_CONFIG, 8, 0}, /* no configuration, and more behind it */
 		{AT_CONFIG, 8, 3}, /* its masters are newer */
-		{AT_CONFIG + 16, 1, 1}, {AT_CONFIG + 17, 1, 1}, /* joined, departed */
-		{AT_CONFIG + 18, 1, 0}, {AT_CONFIG + 18, 1, 2},
+		{AT_CONFIG + 16, 1, 1},
+		{AT_CONFIG + 17, 1, 1}, /* joined, departed */
+		{AT_CONFIG + 18, 1, 0},
+		{AT_CONFIG + 18, 1, 2},
 		{AT_CONFIG + 18, 1, 4}, /* masters */
 	};
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {

@@ -90,11 +90,18 @@ static void test_io_listen_refuses_bad_addresses(void **state)
 		const char *address;
 		int err;
 	} bad[] = {
-		{"", -EINVAL}, {"nonsense", -EINVAL}, {"127.0.0.1", -EINVAL},
-		{"127.0.0.1:", -EINVAL}, {"127.0.0.1:65536", -EINVAL},
-		{"127.0.0.1:99999999999", -EINVAL}, {"127.0.0.1:-1", -EINVAL},
-		{"127.0.0.1:7x", -EINVAL}, {"::1:80", -EINVAL}, {"[::1:80", -EINVAL},
-		{"[]:80", -EINVAL}, {"no such host:80", -ENOENT},
+		{"", -EINVAL},
+		{"nonsense", -EINVAL},
+		{"127.0.0.1", -EINVAL},
+		{"127.0.0.1:", -EINVAL},
+		{"127.0.0.1:65536", -EINVAL},
+		{"127.0.0.1:99999999999", -EINVAL},
+		{"127.0.0.1:-1", -EINVAL},
+		{"127.0.0.1:7x", -EINVAL},
+		{"::1:80", -EINVAL},
+		{"[::1:80", -EINVAL},
+		{"[]:80", -EINVAL},
+		{"no such host:80", -ENOENT},
 		{"192.0.2.1:80", -EADDRNOTAVAIL}, /* RFC 5737: nobody's */
 	};
 	(void)state;

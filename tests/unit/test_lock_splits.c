@@ -20,7 +20,7 @@ static struct fixture *far_apart(
 		for (unsigned to = 1; to <= masters; to++)
 			f->way_ms[from][to] = way_ms;
 	for (unsigned i = 0; i < 20 * masters; i++) {
-		char key[16];
+		char key[24];
 		(void)snprintf(key, sizeof key, "before%u", i);
 		(void)fixture_lock(f, 1 + i % masters, key, "v", TTL_MS);
 		fixture_run_ms(f, way_ms / 2);
@@ -35,7 +35,7 @@ static void assert_decided_within(struct fixture *f, unsigned rivals, unsigned m
 	uint64_t tags[KEYS][NODES_MAX];
 	for (unsigned k = 0; k < KEYS; k++)
 		for (unsigned i = 0; i < rivals; i++) {
-			char key[16];
+			char key[24];
 			(void)snprintf(key, sizeof key, "k%u", k);
 			tags[k][i] = fixture_lock_wait(f, 1 + i, key, "v", TTL_MS, WAIT_MS);
 			fixture_run_ms(f, (k + i) % 2);
@@ -74,7 +74,7 @@ static void far_rivals_need_two_rounds(void **state)
 static void assert_no_key_is_shut_by(struct fixture *f, unsigned hopeless)
 {
 	for (unsigned k = 0; k < KEYS; k++) {
-		char key[16];
+		char key[24];
 		(void)snprintf(key, sizeof key, "k%u", k);
 		uint64_t first = fixture_lock_wait(f, hopeless, key, "x", TTL_MS, WAIT_MS);
 		fixture_run_ms(f, 100);

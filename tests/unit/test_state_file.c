@@ -297,7 +297,7 @@ static void to_newer_format(uint8_t *slot)
 static void test_state_file_contents_are_checked(void **state)
 {
 	(void)state;
-	static void (*const wrong[])(uint8_t * slot) = {to_unknown_flag, to_clean_of_nobody,
+	static void (*const wrong[])(uint8_t *slot) = {to_unknown_flag, to_clean_of_nobody,
 		to_unterminated_cluster, to_ceiling_beyond_ballots, to_ballot_of_nobody,
 		to_vote_for_nothing, to_node_0, to_no_master};
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {

@@ -185,15 +185,25 @@ static void test_sync_refuses_what_is_no_entry(void **state)
 		unsigned bytes;
 		uint64_t v;
 	} wrong[] = {
-		{0, 1, SYNC_SHADOW}, {0, 1, SYNC_FLAGS_ALL + 1}, {0, 1, 255}, /* flags */
-		{0, 1, SYNC_GONE}, {1, 1, 0},                                 /* node */
-		{2, 1, CLIENT_NAME_MAX_BYTES + 1}, {2, 1, 255},               /* name length */
-		{3, 1, 1},                                                    /* zero */
-		{4, 2, 0}, {4, 2, KEY_MAX_BYTES + 1}, {4, 2, UINT16_MAX},     /* key length */
-		{6, 2, VALUE_MAX_BYTES + 1}, {6, 2, UINT16_MAX},              /* value length */
-		{8, 8, 999}, {8, 8, BALLOT_MAX + 1},                          /* maxn */
-		{16, 8, SPAN_MAX_NS + 1}, {24, 8, UINT64_MAX},                /* remaining, held */
-		{32, 8, 0}, {32, 8, BALLOT_MAX + 1},                          /* uid */
+		{0, 1, SYNC_SHADOW},
+		{0, 1, SYNC_FLAGS_ALL + 1},
+		{0, 1, 255}, /* flags */
+		{0, 1, SYNC_GONE},
+		{1, 1, 0}, /* node */
+		{2, 1, CLIENT_NAME_MAX_BYTES + 1},
+		{2, 1, 255}, /* name length */
+		{3, 1, 1},   /* zero */
+		{4, 2, 0},
+		{4, 2, KEY_MAX_BYTES + 1},
+		{4, 2, UINT16_MAX}, /* key length */
+		{6, 2, VALUE_MAX_BYTES + 1},
+		{6, 2, UINT16_MAX}, /* value length */
+		{8, 8, 999},
+		{8, 8, BALLOT_MAX + 1}, /* maxn */
+		{16, 8, SPAN_MAX_NS + 1},
+		{24, 8, UINT64_MAX}, /* remaining, held */
+		{32, 8, 0},
+		{32, 8, BALLOT_MAX + 1}, /* uid */
 	};
 	struct sync_entry e = with_text(plain);
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
@@ -209,15 +219,22 @@ static void test_sync_refuses_what_is_gone_and_more(void **state)
 		unsigned bytes;
 		uint64_t v;
 	} wrong[] = {
-		{0, 1, SYNC_GONE | SYNC_SHADOW}, {0, 1, SYNC_GONE | SYNC_UNCONFIRMED},
-		{0, 1, SYNC_GONE | SYNC_WRITTEN}, {0, 1, SYNC_GONE | SYNC_HEARSAY},
-		{0, 1, 0},                            /* flags */
-		{1, 1, 1},                            /* node */
-		{2, 1, 1},                            /* name length */
-		{4, 2, 0}, {4, 2, 7}, {4, 2, 9},      /* key length */
-		{6, 2, 1},                            /* value length */
-		{8, 8, 1000}, {16, 8, 1}, {24, 8, 1}, /* maxn, remaining, held */
-		{32, 8, 0}, {32, 8, BALLOT_MAX + 1},  /* uid */
+		{0, 1, SYNC_GONE | SYNC_SHADOW},
+		{0, 1, SYNC_GONE | SYNC_UNCONFIRMED},
+		{0, 1, SYNC_GONE | SYNC_WRITTEN},
+		{0, 1, SYNC_GONE | SYNC_HEARSAY},
+		{0, 1, 0}, /* flags */
+		{1, 1, 1}, /* node */
+		{2, 1, 1}, /* name length */
+		{4, 2, 0},
+		{4, 2, 7},
+		{4, 2, 9}, /* key length */
+		{6, 2, 1}, /* value length */
+		{8, 8, 1000},
+		{16, 8, 1},
+		{24, 8, 1}, /* maxn, remaining, held */
+		{32, 8, 0},
+		{32, 8, BALLOT_MAX + 1}, /* uid */
 	};
 	struct sync_entry e = gone();
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)

@@ -41,7 +41,7 @@ void config_link(struct engine *e, uint8_t node, bool up)
 	else if (up)
 		e->masters.links_up |= (uint16_t)(1u << index);
 	else
-		e->masters.links_up &= (uint16_t) ~(1u << index);
+		e->masters.links_up &= (uint16_t)~(1u << index);
 	recovery_link(e, index, up);
 	copy_link(e, node, up);
 	e->masters.void_next = 0; /* keys may have another home */

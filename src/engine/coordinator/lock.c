@@ -186,7 +186,7 @@ static uint16_t may_hold(const struct engine *e, const struct op *op, bool twice
 		uint8_t verdict = op->verdicts[i];
 		bool binds = verdict == VERDICT_HELD || verdict == VERDICT_STALE;
 		if (verdict != 0 && verdict != VERDICT_ACK && (binds || !twice))
-			mask &= (uint16_t) ~(1u << i);
+			mask &= (uint16_t)~(1u << i);
 	}
 	return mask;
 }

@@ -158,7 +158,7 @@ static uint16_t unacknowledged(const struct engine *e, const struct op *op, uint
 {
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_ACK)
-			mask &= (uint16_t) ~(1u << i);
+			mask &= (uint16_t)~(1u << i);
 	return mask;
 }
 

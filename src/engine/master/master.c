@@ -354,7 +354,7 @@ static bool on_prepare(
 	}
 	side->pb = m->b;
 	side->pb_ns = e->now.slow_ns;
-	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_OUTBID | LEASE_EXTENDED);
+	l->flags &= (uint16_t)~(LEASE_STICKY | LEASE_OUTBID | LEASE_EXTENDED);
 	return tell_promised(e, l, reply);
 }
 
@@ -426,7 +426,7 @@ static bool on_accept(
 	}
 	l = lease_at(e, moved);
 	/* Whoever wrote this owns the ballot now; if that was us, accepted() says so. */
-	l->flags &= (uint16_t) ~(LEASE_STICKY | LEASE_LEARNED);
+	l->flags &= (uint16_t)~(LEASE_STICKY | LEASE_LEARNED);
 	l->flags |= witness ? 0 : LEASE_LEARNED;
 	side->vb = side->pb = m->b;
 	side->pb_ns = e->now.slow_ns;

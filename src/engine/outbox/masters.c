@@ -19,7 +19,7 @@ uint16_t all_before(const struct engine *e)
 	if (e->cfg.departed != 0 && e->cfg.departed != e->cfg.self)
 		mask |= (uint16_t)(1u << e->cfg.n_masters);
 	if (e->masters.self_index != NO_MASTER)
-		mask &= (uint16_t) ~(1u << e->masters.self_index);
+		mask &= (uint16_t)~(1u << e->masters.self_index);
 	return mask;
 }
 

@@ -22,7 +22,7 @@ unsigned deciding_master(const struct engine *e, const struct op *op)
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (op->verdicts[i] == VERDICT_RESYNC || op->verdicts[i] == VERDICT_SHADOW ||
 			op->verdicts[i] == VERDICT_CEIL || op->verdicts[i] == VERDICT_LIMIT)
-			mask &= (uint16_t) ~(1u << i);
+			mask &= (uint16_t)~(1u << i);
 	return first_of(e, op, mask);
 }
 

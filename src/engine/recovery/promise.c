@@ -171,7 +171,7 @@ static uint16_t still_linked(const struct engine *e, const struct lease *l)
 	uint16_t mask = e->masters.links_up;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
 		if (!has_kept_link(e, e->cfg.masters[i], lease_held_ns(l, &e->now)))
-			mask &= (uint16_t) ~(1u << i);
+			mask &= (uint16_t)~(1u << i);
 	return mask;
 }
 

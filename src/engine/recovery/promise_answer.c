@@ -29,7 +29,7 @@ static void note_holder(struct engine *e, struct probe *p, uint16_t by, uint64_t
 	if (l->flags & LEASE_UNCONFIRMED)
 		return; /* it is asked about again */
 	/* A reason that came after the question needs another one. */
-	l->flags &= (uint16_t) ~(l->flags & LEASE_ASKED ? LEASE_ASKED : LEASE_VERIFY);
+	l->flags &= (uint16_t)~(l->flags & LEASE_ASKED ? LEASE_ASKED : LEASE_VERIFY);
 }
 
 /* A master that has missed a write, or promised a ballot that came to nothing, refuses the holder's

@@ -29,8 +29,6 @@ ENGINE_SOURCES = ("src/base/*.[ch]", "src/engine/**/*.[ch]", "src/membership/*.[
                   "src/node/restart.[ch]")
 # With a profile, gcc copies a few bytes by `rep movs`, which is slow to start.
 COPY_FLAG = "-mstringop-strategy=libcall" if platform.machine() == "x86_64" else ""
-# With some profiles gcc 12 crashes in that pass.
-LOOP_FLAG = "-fno-tree-loop-vectorize"
 
 
 def digest(patterns: Sequence[str], root: pathlib.Path = ROOT) -> str:
@@ -80,8 +78,8 @@ def build(folder: str, target: str, trainings: Sequence[Sequence[str]]) -> None:
     print(f"building in {folder}", flush=True)
     must("tools/install_deps", "build", "test")
     must("rm", "-rf", folder)
-    must("meson", "setup", folder, "--buildtype=release", "-Dtests=enabled", "-Db_lto=true", "-Db_pgo=generate",
-         f"-Dc_args=-O3 -march=native {COPY_FLAG} {LOOP_FLAG}")
+    must("tools/setup_build", folder, "--buildtype=release", "-Dtests=enabled", "-Db_lto=true", "-Db_pgo=generate",
+         f"-Dc_args=-O3 -march=native {COPY_FLAG}")
     must("ninja", "-C", folder, target)
     for words in trainings:
         must(f"{folder}/{target}", *words)

@@ -18,7 +18,7 @@ static struct trunk {
 	struct point at;
 	bool ended;
 	enum verdict_of_run verdict;
-} * trunk;
+} *trunk;
 static uint8_t *stack;
 
 /* What a run changes outside the memory of the snapshot, as it was at the marked point. */
