@@ -12,7 +12,7 @@
 #include "secure.h"
 #include "wire/resp.h"
 
-_Static_assert((int)THREADS_MAX <= (int)ADDRESSES_MAX, "each thread has an address");
+static_assert((int)THREADS_MAX <= (int)ADDRESSES_MAX, "each thread has an address");
 
 enum {
 	PATIENCE_MS = 10000,
@@ -58,7 +58,7 @@ static bool ask_for_threads(
 	const char *auth, int fd, struct tls *tls, uint8_t *reply, struct resp_value *info)
 {
 	if (auth) {
-		struct buf login = {0};
+		struct buf login = {};
 		bool has_answer = resp_login(&login, auth) &&
 				  ask(fd, tls, bytes_of(login.data, login.len), reply, info);
 

@@ -177,7 +177,7 @@ static void on_close(void *self, struct link *link)
 		free(c);
 }
 
-static _Noreturn void die(const char *why)
+[[noreturn]] static void die(const char *why)
 {
 	fprintf(stderr, "floor-server: %s\n", why);
 	exit(1);

@@ -21,7 +21,7 @@ bool meter_init(struct meter *m, char *pids)
 {
 	char *save, *end;
 
-	*m = (struct meter){0};
+	*m = (struct meter){};
 	for (char *p = strtok_r(pids, ",", &save); p; p = strtok_r(NULL, ",", &save)) {
 		errno = 0;
 		long pid = strtol(p, &end, 10);

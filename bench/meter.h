@@ -2,7 +2,6 @@
  * the nanosecond. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 

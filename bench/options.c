@@ -18,7 +18,7 @@ enum {
 	DIRECT_KEYS_MIN = 64 * THREADS_MAX, /* so that no thread is without */
 	WAITING_KEYS_MAX = 10000000,        /* each costs a word to measure its handover */
 };
-_Static_assert(RATE_MAX <= PACE_MAX_RATE, "an open loop can be that fast");
+static_assert(RATE_MAX <= PACE_MAX_RATE, "an open loop can be that fast");
 
 /* What getopt tells them apart by. */
 enum {

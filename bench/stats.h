@@ -2,8 +2,6 @@
  * files of percentiles. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 #include "histogram.h"
 

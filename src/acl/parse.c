@@ -16,8 +16,7 @@ struct parse {
 	size_t why_bytes;
 };
 
-__attribute__((format(printf, 2, 3))) static int refuse(
-	const struct parse *p, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static int refuse(const struct parse *p, const char *format, ...)
 {
 	va_list args;
 	int n = p->line == 0 ? snprintf(p->why, p->why_bytes, "%.300s: ", p->name)

@@ -18,7 +18,7 @@ static bool same_name(const char a[ACL_NAME_MAX_BYTES + 1], const char b[ACL_NAM
 		differ |= get_u64((const uint8_t *)a + i) ^ get_u64((const uint8_t *)b + i);
 	return differ == 0;
 }
-_Static_assert((ACL_NAME_MAX_BYTES + 1) % sizeof(uint64_t) == 0, "names are whole words");
+static_assert((ACL_NAME_MAX_BYTES + 1) % sizeof(uint64_t) == 0, "names are whole words");
 
 const struct acl_user *acl_find_evenly(const struct acl *acl, struct bytes name)
 {

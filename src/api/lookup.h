@@ -2,8 +2,6 @@
  * may take half a minute, and whoever asks has leases to look after. */
 #pragma once
 
-#include <stdbool.h>
-
 struct addrinfo;
 struct lookup;
 

@@ -16,9 +16,9 @@ void buf_fini(struct buf *b);
 
 /* Room for @n more bytes behind the ones in use; NULL when that would pass the ceiling or memory
  * is out (nothing changed then). The caller writes and adds to b->len. */
-uint8_t *buf_reserve_slow(struct buf *b, size_t n);
+[[nodiscard]] uint8_t *buf_reserve_slow(struct buf *b, size_t n);
 
-static inline uint8_t *buf_reserve(struct buf *b, size_t n)
+[[nodiscard]] static inline uint8_t *buf_reserve(struct buf *b, size_t n)
 {
 	if (b->cap - b->len >= n)
 		return b->data + b->len;
@@ -26,7 +26,7 @@ static inline uint8_t *buf_reserve(struct buf *b, size_t n)
 }
 
 /* Append; 0, or -ENOBUFS with nothing changed. */
-int buf_append(struct buf *b, const void *p, size_t n);
+[[nodiscard]] int buf_append(struct buf *b, const void *p, size_t n);
 
 /* Drop the first @n bytes (moves the rest down). */
 void buf_drop_front(struct buf *b, size_t n);

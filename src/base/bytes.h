@@ -1,7 +1,6 @@
 /* A view of bytes owned by somebody else, and little-endian loads and stores. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -94,4 +93,4 @@ static inline uint8_t *bytes_put(uint8_t *to, struct bytes from)
 }
 
 /* The wire and the state file are little-endian; so is every machine this builds for. */
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "little-endian machines only");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "little-endian machines only");

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 
-__attribute__((weak)) _Noreturn void check_fail(const char *condition, const char *file, int line)
+[[gnu::weak, noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	(void)fprintf(stderr, "%scheck failed: %s (%s:%d)\n", log_priority(LOG_ERROR), condition,
 		file, line);

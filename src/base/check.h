@@ -3,7 +3,7 @@
 #pragma once
 
 /* Report a failed check and abort. Weak: tests may replace it. */
-_Noreturn void check_fail(const char *condition, const char *file, int line);
+[[noreturn]] void check_fail(const char *condition, const char *file, int line);
 
 #define CHECK(x) ((x) ? (void)0 : check_fail(#x, __FILE__, __LINE__))
 

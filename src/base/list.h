@@ -1,7 +1,6 @@
 /* Intrusive doubly linked circular list. The head is a struct list too. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct list {

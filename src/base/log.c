@@ -3,7 +3,6 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -19,7 +18,7 @@ static char prefix[32];
 static bool marks_priorities;
 static _Atomic unsigned lost;
 static void (*_Atomic listener)(const char *message);
-static _Thread_local const struct log_sink *sink_of_thread;
+static thread_local const struct log_sink *sink_of_thread;
 
 void log_set_clock(uint64_t (*wall_us)(void))
 {

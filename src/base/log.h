@@ -36,7 +36,7 @@ void log_set_listener(void (*hear)(const char *message));
 /* Control bytes become '?': a log is read on terminals. log_at() does it to every message. */
 void text_make_printable(char *text, size_t bytes);
 
-void log_at(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void log_at(enum log_level level, const char *format, ...);
 
 #define log_error(...) log_at(LOG_ERROR, __VA_ARGS__)
 #define log_warn(...)  log_at(LOG_WARN, __VA_ARGS__)

@@ -28,7 +28,7 @@ static struct bytes field(struct bytes line, const char *name)
 	const uint8_t *at = memmem(line.p, line.len, name, bytes), *end = line.p + line.len;
 
 	if (!at)
-		return (struct bytes){0};
+		return (struct bytes){};
 	at += bytes;
 	const uint8_t *space = memchr(at, ' ', (size_t)(end - at));
 	return bytes_of(at, (size_t)((space ? space : end) - at));
@@ -131,7 +131,7 @@ static enum status report_unlisted(const struct check *c, const char *address)
 /* Its users, then its clients. */
 static enum status ask_client(struct check *c, struct locker_client *client, const char *address)
 {
-	struct reply reply = {0};
+	struct reply reply = {};
 	char why[WHY_BYTES] = "no answer to ACL LIST";
 	enum status status = ask_list(c, client, "ACL", &reply);
 

@@ -110,7 +110,7 @@ void reply_free(struct reply *r)
 {
 	locker_answer_free(r->answer);
 	free(r->room);
-	*r = (struct reply){0};
+	*r = (struct reply){};
 }
 
 bool reply_failed(const struct reply *r)

@@ -219,5 +219,5 @@ void census_end(struct census *c)
 	for (unsigned i = 0; i < c->n_masters; i++)
 		(void)locker_client_free(c->masters[i].client);
 	reply_free(&c->reply);
-	*c = (struct census){0};
+	*c = (struct census){};
 }

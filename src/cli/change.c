@@ -88,7 +88,7 @@ static int take_wish(struct wish *ret, int n, char **words, char *why, size_t wh
 	bool seen[NODE_ID_MAX + 1] = {false};
 	int r = 0;
 
-	*ret = (struct wish){0};
+	*ret = (struct wish){};
 	for (int i = 0; i < n && r == 0; i++) {
 		bool masters = strcmp(words[i], "--masters") == 0;
 		bool replicas = strcmp(words[i], "--replicas") == 0;
@@ -390,7 +390,7 @@ static void await_answer(struct locker_client *c, struct outcome *outcome,
 	struct locker_client *watch, struct progress *p, int64_t timeout_ms)
 {
 	static struct cluster_view view;
-	struct reply r = {0};
+	struct reply r = {};
 	struct instant since;
 
 	while (!outcome->done) {
@@ -472,7 +472,7 @@ static enum status report_outcome(const struct options *o, const char *node,
 	const struct outcome *outcome, struct locker_client *watch, struct progress *p)
 {
 	struct resp_value value;
-	struct reply r = {0};
+	struct reply r = {};
 	size_t n, used;
 	char text[512];
 	enum status status;
@@ -555,7 +555,7 @@ bool change_look(struct locker_client *c, struct cluster_view *ret)
 	const struct locker_bytes word = locker_text("NODES");
 	const struct locker_words words = {
 		.at = &word, .n = 1, .repeat = LOCKER_REPEAT_NEVER, .same_node = true};
-	struct reply r = {0};
+	struct reply r = {};
 
 	ask(c, &words, &r);
 	bool has_told = r.value && cluster_view_take(ret, r.value);
@@ -600,7 +600,7 @@ static enum status preview(const struct options *o, const struct wish *w, struct
 {
 	static struct plan plan;
 	struct order order;
-	struct reply r = {0};
+	struct reply r = {};
 	enum status status = STATUS_DONE;
 
 	make_plan(&plan, view, w);
@@ -623,7 +623,7 @@ enum status change_run(const struct options *o, int n, char **words)
 {
 	static struct cluster_view view;
 	FILE *talk = o->json ? stderr : stdout; /* stdout is for the one line */
-	struct reply r = {0};
+	struct reply r = {};
 	struct wish w;
 	char why[256], text[512];
 	enum status status;

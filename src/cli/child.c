@@ -30,7 +30,7 @@ static void wait_out(struct child_term term, int fd, int alarm_fd)
 }
 
 /* It never ends by itself without killing the group. */
-static _Noreturn void guard(const struct child *c, int fd, int alarm_fd)
+[[noreturn]] static void guard(const struct child *c, int fd, int alarm_fd)
 {
 	(void)setpgid(0, 0);
 	if (dup2(fd, 0) == 0 && dup2(alarm_fd, 1) == 1) {
@@ -79,7 +79,7 @@ static int start_guard(struct child *c)
 
 /* ---- start ---- */
 
-static _Noreturn void run_command(char *const *argv, char *const *envp, const sigset_t *mask,
+[[noreturn]] static void run_command(char *const *argv, char *const *envp, const sigset_t *mask,
 	pid_t parent, int go_fd, int failure_fd)
 {
 	char go;

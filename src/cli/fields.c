@@ -11,7 +11,7 @@ struct bytes field_bytes(const struct resp_value *map, const char *name)
 {
 	const struct resp_value *v = resp_map_get(map, name);
 
-	return v && (v->type == RESP_BULK || v->type == RESP_SIMPLE) ? v->str : (struct bytes){0};
+	return v && (v->type == RESP_BULK || v->type == RESP_SIMPLE) ? v->str : (struct bytes){};
 }
 
 void field_text(const struct resp_value *map, const char *name, char *ret, size_t bytes)

@@ -147,7 +147,7 @@ static void environment_free(char **e)
  * now. */
 static void unblock_all(struct hold *h)
 {
-	const struct timespec at_once = {0};
+	const struct timespec at_once = {};
 	sigset_t silenced;
 
 	sigemptyset(&silenced);
@@ -194,7 +194,7 @@ static int open_signals(struct hold *h)
 	return h->signal_fd < 0 ? -errno : 0;
 }
 
-static _Noreturn void die_of(struct hold *h, int number)
+[[noreturn]] static void die_of(struct hold *h, int number)
 {
 	holder_forget_at_least(&h->holder);
 	holder_end(&h->holder);

@@ -15,7 +15,7 @@ enum {
 	MARGIN_MAX_MS = 500,
 };
 
-static int refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] static int refuse(const char *format, ...);
 
 static int refuse(const char *format, ...)
 {

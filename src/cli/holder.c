@@ -291,7 +291,7 @@ bool holder_end(struct holder *h)
 		released = locker_release_async(h->lock, on_reply, h) != LOCKER_OK;
 	while (h->state == HOLDER_HOLDS && !released && left_ms > 0) {
 		(void)poll(&news, 1, (int)left_ms);
-		(void)!read(h->news_fd, &(uint64_t){0}, sizeof(uint64_t));
+		(void)!read(h->news_fd, &(uint64_t){}, sizeof(uint64_t));
 		pthread_mutex_lock(&h->mutex);
 		released = h->replied;
 		confirmed = released && (h->outcome == LOCKER_OK || h->outcome == LOCKER_NOTFOUND ||

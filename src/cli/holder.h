@@ -4,7 +4,6 @@
 #pragma once
 
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "elapsed.h"
 #include "locker/locker.h"

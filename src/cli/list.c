@@ -220,7 +220,7 @@ static enum status walk(
 int list_program(const struct options *o, int n, char **words)
 {
 	struct listing l = {.options = *o};
-	struct reply reply = {0};
+	struct reply reply = {};
 	enum status status;
 	bool plain = n > 0 && strcmp(words[0], "--") == 0;
 

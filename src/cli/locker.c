@@ -144,7 +144,7 @@ static int report(const struct options *o, const struct command *c, const struct
 
 static int run(const struct options *o, const struct request *request)
 {
-	struct reply reply = {0};
+	struct reply reply = {};
 	enum status failure;
 	struct locker_client *client = client_open(o, o->nodes, &failure);
 

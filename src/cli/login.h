@@ -2,7 +2,6 @@
  * --cacert, --cert, --key, --sni, --insecure and LOCKER_CACERT. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "locker/locker.h"

@@ -79,7 +79,7 @@ enum status max_lease_run(const struct options *o, int n, char **words)
 {
 	static struct cluster_view before, now;
 	FILE *talk = o->json ? stderr : stdout; /* stdout is for the one line */
-	struct reply r = {0};
+	struct reply r = {};
 	char why[256], number[24];
 	enum status status;
 	int64_t ms;

@@ -2,7 +2,6 @@
  * cannot grow. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/buf.h"

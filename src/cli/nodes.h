@@ -1,7 +1,6 @@
 /* The cluster as NODES shows it, for people: `locker nodes`. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/limits.h"

@@ -23,7 +23,7 @@ static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 
 static bool make_one(char ret[TEXT_BYTES + 1])
 {
-	uint8_t random[RANDOM_BYTES + 1] = {0};
+	uint8_t random[RANDOM_BYTES + 1] = {};
 
 	if (getrandom(random, RANDOM_BYTES, 0) != RANDOM_BYTES)
 		return false;

@@ -12,8 +12,7 @@ struct verdict {
 	struct readiness *ret;
 };
 
-__attribute__((format(printf, 2, 3))) static bool obstacle(
-	const struct verdict *v, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static bool obstacle(const struct verdict *v, const char *format, ...)
 {
 	va_list args;
 
@@ -226,7 +225,7 @@ enum status readiness_of(const struct watched *all, struct readiness *ret)
 {
 	struct verdict v = {.all = all, .ret = ret};
 
-	*ret = (struct readiness){0};
+	*ret = (struct readiness){};
 	if (!find_latest(&v))
 		return v.latest ? STATUS_UNSURE : STATUS_UNREACHABLE;
 	unsigned masters = v.latest->view.n_masters;

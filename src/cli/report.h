@@ -1,7 +1,6 @@
 /* How a run of the command line client is asked for, and how it ends. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

@@ -402,7 +402,7 @@ int request_build(struct request *ret, const struct command *command, size_t n, 
 {
 	size_t wanted = 0, found = 0;
 	bool plain = false, complete = true;
-	struct tail tail = {0};
+	struct tail tail = {};
 
 	*ret = (struct request){
 		.command = command, .words = {.at = ret->argv, .n = 1, .repeat = command->repeat}};

@@ -119,7 +119,7 @@ bool screen_draw(const char *text, size_t bytes)
 	return fflush(stdout) == 0 && !ferror(stdout);
 }
 
-static _Noreturn void die_of(struct screen *s, int number)
+[[noreturn]] static void die_of(struct screen *s, int number)
 {
 	sigset_t mask;
 

@@ -1,7 +1,6 @@
 /* A terminal that is drawn on as a whole, and given back as it was. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <termios.h>
 

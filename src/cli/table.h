@@ -1,7 +1,6 @@
 /* Rows of cells in columns that are as wide as they have to be. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/buf.h"
@@ -27,7 +26,7 @@ struct table {
 void table_open(struct table *t, const struct column *columns, unsigned n);
 /* The next cell of the next row. What does not come from a format can be written to t->cells before
  * it, without a NUL. */
-void table_cell(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void table_cell(struct table *t, const char *format, ...);
 /* All rows since the last call, the head before the first. False: out of memory. */
 bool table_print(struct table *t, FILE *f);
 /* The same, or a line that says that it is missing. Then false. */

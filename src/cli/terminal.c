@@ -27,13 +27,13 @@ static bool await_end(pid_t group)
 		;
 	sigemptyset(&set);
 	sigaddset(&set, SIGINT);
-	return sigtimedwait(&set, &info, &(struct timespec){0}) == SIGINT &&
+	return sigtimedwait(&set, &info, &(struct timespec){}) == SIGINT &&
 	       (info.si_code == SI_KERNEL || info.si_pid == group);
 }
 
 /* The kernel reports only the stops of our own children. A command like timeout(1) ignores SIGTTIN
  * while its child stops. The terminal signals the whole group, so the sentinel stops too. */
-static _Noreturn void run_sentinel(pid_t parent, pid_t group)
+[[noreturn]] static void run_sentinel(pid_t parent, pid_t group)
 {
 	sigset_t blocked;
 
@@ -121,7 +121,7 @@ static bool stop(pid_t target, int number)
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
 	sigemptyset(&set);
 	sigaddset(&set, SIGCONT);
-	return sigtimedwait(&set, NULL, &(struct timespec){0}) == SIGCONT;
+	return sigtimedwait(&set, NULL, &(struct timespec){}) == SIGCONT;
 }
 
 void terminal_suspend(void)

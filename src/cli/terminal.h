@@ -4,7 +4,6 @@
  * two groups act as one job. The caller blocks SIGTTOU and SIGCONT. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct terminal {

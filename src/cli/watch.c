@@ -138,7 +138,7 @@ static void tell(struct watch *w, unsigned round, bool ok)
 		bool same = w->ok && w->told.id == w->fresh.id &&
 			    w->told.now.commands <= w->fresh.now.commands;
 
-		w->fresh.before = same ? w->told.now : (struct counters){0};
+		w->fresh.before = same ? w->told.now : (struct counters){};
 		w->told = w->fresh;
 	} else {
 		take_why(w);

@@ -1,7 +1,6 @@
 /* Addresses as people write them. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { ADDRESS_MAX_BYTES = 256 };

@@ -80,7 +80,7 @@ enum locker_outcome locker_ask(
 		pthread_cond_destroy(&asker.heard);
 		outcome = asker.answer->seen.outcome;
 	} else {
-		asker.answer = answer_new((struct bytes){0});
+		asker.answer = answer_new((struct bytes){});
 	}
 	client_unlock(client);
 	if (!asker.answer)

@@ -653,7 +653,7 @@ static bool takes(const struct conn *conn, enum lane lane, const struct request 
 
 bool conn_is_ready(const struct locker_client *c, enum lane lane)
 {
-	const struct request any = {0};
+	const struct request any = {};
 
 	for (struct list *l = c->conns.next; l != &c->conns; l = l->next) {
 		struct conn *conn = container_of(l, struct conn, link);

@@ -162,7 +162,7 @@ enum locker_outcome locker_election_campaign(struct locker_election *election)
 
 static enum locker_outcome resign(struct locker_election *e)
 {
-	struct lock_wish wish = {0};
+	struct lock_wish wish = {};
 
 	if (!e->campaigning && !e->leading)
 		return LOCKER_LOST;

@@ -125,7 +125,7 @@ void encryption_doubt(struct encryption *e, int64_t now_ns)
 
 const char *encryption_prepare(struct encryption *e)
 {
-	struct stat now[FILES] = {0};
+	struct stat now[FILES] = {};
 	bool changed = !e->context, is_doubted = e->is_doubted;
 
 	e->is_doubted = false;
@@ -133,7 +133,7 @@ const char *encryption_prepare(struct encryption *e)
 		return e->why;
 	for (size_t i = 0; i < FILES; i++) {
 		if (e->paths[i] && stat(path_now(e->paths[i]), &now[i]) < 0)
-			now[i] = (struct stat){0};
+			now[i] = (struct stat){};
 		else if (e->paths[i])
 			e->is_pipe[i] = S_ISFIFO(now[i].st_mode) || S_ISCHR(now[i].st_mode);
 		changed |= !e->is_pipe[i] && !is_same(&now[i], &e->seen[i]);

@@ -112,7 +112,7 @@ static void is_held(struct follower *f, uint64_t token, struct bytes value)
 static void is_free(struct follower *f)
 {
 	if (f->state != LOCKER_NONE)
-		set_state(f, LOCKER_NONE, (struct bytes){0});
+		set_state(f, LOCKER_NONE, (struct bytes){});
 }
 
 static void count_move(struct follower *f)
@@ -393,7 +393,7 @@ static void watch_over(struct locker_client *c, struct request *r, const struct 
 	f->watch = NULL;
 	f->told_attempt = 0;
 	if (refused && f->state != LOCKER_REFUSED)
-		set_state(f, LOCKER_REFUSED, (struct bytes){0});
+		set_state(f, LOCKER_REFUSED, (struct bytes){});
 	report_trouble(f, reply);
 	look_in(f, refused ? f->refused_ms : PAUSE_MS);
 	if (refused)

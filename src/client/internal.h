@@ -421,8 +421,8 @@ void conn_end(struct conn *conn);
 void conn_free_dead(struct locker_client *c);
 /* Nothing came in time, what came makes no sense, or it was closed: go on at another node, or where
  * it is a direct one, by way of the ordinary one. */
-void conn_fail(struct conn *conn, enum locker_outcome failure, const char *format, ...)
-	__attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] void conn_fail(
+	struct conn *conn, enum locker_outcome failure, const char *format, ...);
 /* Its node has no quorum. Later requests get another connection, which a balancer may lead to
  * another node. */
 void conn_dial_anew(struct conn *conn);

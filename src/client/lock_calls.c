@@ -86,13 +86,13 @@ enum locker_outcome locker_update_async(
 
 enum locker_outcome locker_release(struct locker_lock *lock, struct locker_reply *ret)
 {
-	return begin_and_wait(lock, lock_begin_release, (struct lock_wish){0}, ret);
+	return begin_and_wait(lock, lock_begin_release, (struct lock_wish){}, ret);
 }
 
 enum locker_outcome locker_release_async(
 	struct locker_lock *lock, locker_reply_fn fn, void *context)
 {
-	const struct lock_wish wish = {0};
+	const struct lock_wish wish = {};
 	enum locker_outcome outcome = begin_and_call(lock, lock_begin_release, wish, fn, context);
 
 	if (outcome == LOCKER_MEMORY) { /* for the callback: the lock ends all the same */

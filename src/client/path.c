@@ -17,7 +17,7 @@ struct path {
 /* Links stay unresolved: a new certificate often comes as a new link. */
 struct path *path_new(const char *given)
 {
-	struct stat here = {0};
+	struct stat here = {};
 	bool is_relative = *given != '/' && stat(".", &here) == 0;
 	char *folder = is_relative ? getcwd(NULL, 0) : NULL;
 

@@ -25,7 +25,7 @@ enum locker_outcome raw_new(const struct locker_words *words, struct raw **ret)
 		bytes += words->at[i].bytes;
 	}
 	struct raw *raw = malloc(sizeof *raw + words->n * sizeof raw->at[0] + bytes);
-	struct answer *empty = raw ? answer_new((struct bytes){0}) : NULL;
+	struct answer *empty = raw ? answer_new((struct bytes){}) : NULL;
 	if (!empty) {
 		free(raw);
 		return LOCKER_MEMORY;

@@ -108,7 +108,7 @@ static int64_t ms_left(const struct request *r, const struct locker_client *c)
 /* EXTEND never ends a lease earlier. */
 static int encode_shorten(const struct locker_command *k, int64_t left_ns, struct buf *out)
 {
-	struct words w = {0};
+	struct words w = {};
 
 	add_text(&w, "SET");
 	add_bytes(&w, k->key);
@@ -138,7 +138,7 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 		[VERB_REACH] = "SHARDINFO",
 		[VERB_OVERTAKE] = "OVERTAKE"};
 	const struct locker_command *k = &r->command;
-	struct words w = {0};
+	struct words w = {};
 
 	if (k->verb == VERB_RAW)
 		return raw_encode(r->raw, ms_left(r, c), out);
@@ -162,7 +162,7 @@ static int encode(const struct request *r, const struct locker_client *c, struct
 /* 1: others follow the same key here. */
 static int encode_leaving(struct request *r, struct buf *out)
 {
-	struct words w = {0};
+	struct words w = {};
 
 	if (r->command.verb == VERB_OBSERVE) {
 		if (standing_has_other(r->conn, r))

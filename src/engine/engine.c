@@ -281,7 +281,7 @@ static void on_regrant(struct engine *e, uint64_t tag)
 
 /* What is no vote, nor an answer to one. Cold: inlined among the votes it would take registers from
  * them. */
-__attribute__((cold)) static void on_seldom_msg(struct engine *e, uint8_t from, const struct msg *m)
+[[gnu::cold]] static void on_seldom_msg(struct engine *e, uint8_t from, const struct msg *m)
 {
 	struct msg reply;
 	if (msg_is_on_detour(m))
@@ -298,7 +298,7 @@ __attribute__((cold)) static void on_seldom_msg(struct engine *e, uint8_t from, 
 		send_node(e, from, &reply);
 }
 
-__attribute__((cold)) static void on_seldom_answer(
+[[gnu::cold]] static void on_seldom_answer(
 	struct engine *e, uint8_t from, uint8_t index, const struct msg *m)
 {
 	bool departed = index == e->cfg.n_masters;
@@ -413,7 +413,7 @@ static void on_status(struct engine *e, enum node_status status, uint64_t floor_
 
 /* The part that fills a step comes last in the next one. Else rounds that are repeated because a
  * slot does not vote would keep it from being learnt. */
-__attribute__((noinline)) static void tick_in_turns(struct engine *e)
+[[gnu::noinline]] static void tick_in_turns(struct engine *e)
 {
 	static void (*const parts[])(struct engine *e) = {config_tick, ops_tick, leases_tick,
 		recovery_tick, repairs_tick, silence_tick, tickets_tick, logs_tick, copies_tick};

@@ -5,7 +5,7 @@
 #include "engine/engine.h"
 
 /* Hidden from the sanitizers: see peek.c. */
-#define UNWATCHED __attribute__((no_sanitize("address", "thread", "undefined")))
+#define UNWATCHED [[gnu::no_sanitize("address", "thread", "undefined")]]
 /* On both sides of all that a step changes; plain stores on x86. */
 UNWATCHED static inline void step_begins(struct engine *e)
 {

@@ -14,7 +14,6 @@
  * Owner: one thread; nothing here is shared between threads except env->wake. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

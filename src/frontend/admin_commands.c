@@ -545,7 +545,7 @@ static unsigned settings(const struct shard *s, struct setting *ret)
 		{"threads", NULL, s->cfg.threads},
 		{"cluster", s->cfg.cluster_name, 0},
 	};
-	_Static_assert(sizeof all / sizeof all[0] <= SETTINGS_MAX, "the caller's array");
+	static_assert(sizeof all / sizeof all[0] <= SETTINGS_MAX, "the caller's array");
 	memcpy(ret, all, sizeof all);
 	return sizeof all / sizeof all[0];
 }
@@ -654,7 +654,7 @@ static void log_change(const struct request *rq)
 
 static enum run raise_max_lease(struct request *rq)
 {
-	struct mail_setnodes wanted = {0};
+	struct mail_setnodes wanted = {};
 	int64_t ms;
 	if (rq->argc != 3 || !arg_int(rq->argv[2], &ms) || ms < 1 || ms > LEASE_MAX_MS) {
 		resp_error(rq->out,

@@ -246,7 +246,7 @@ static void last_reply_queued(struct shard *s, struct client_conn *conn)
 }
 
 /* Answer with @text and close. */
-__attribute__((cold)) static void end_with_error(
+[[gnu::cold]] static void end_with_error(
 	struct shard *s, struct client_conn *conn, const char *text)
 {
 	uint32_t slot;
@@ -262,8 +262,7 @@ __attribute__((cold)) static void end_with_error(
 		last_reply_queued(s, conn);
 }
 
-__attribute__((cold)) static void protocol_error(
-	struct shard *s, struct client_conn *conn, const char *why)
+[[gnu::cold]] static void protocol_error(struct shard *s, struct client_conn *conn, const char *why)
 {
 	char text[128];
 	log_debug("client %s: protocol error: %s", conn->link->addr, why);
@@ -339,7 +338,7 @@ static enum step run_one(
 }
 
 /* The parser unescapes a plain line in place. A walk that has to wait is parsed again. */
-__attribute__((noinline)) static enum step run_line(
+[[gnu::noinline]] static enum step run_line(
 	struct shard *s, struct client_conn *conn, uint8_t *p, size_t len, size_t *ret_used)
 {
 	uint8_t line[RESP_INLINE_MAX_BYTES];

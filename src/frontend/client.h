@@ -84,7 +84,7 @@ enum block {
 };
 
 /* op_look_first() */
-enum look {
+enum look : uint8_t {
 	LOOK_NONE,
 	LOOK_ASKED,
 	LOOK_DONE, /* conn.looked */
@@ -133,7 +133,7 @@ struct client_conn {
 	bool feeding;   /* inside client_data() */
 	bool resumed;   /* its next input is what was kept */
 	bool overtakes; /* replies leave as pushes, until the head has passed overtake_slot */
-	uint8_t look;   /* enum look */
+	enum look look;
 	struct result looked;
 	uint8_t looked_digest[SHA256_BYTES]; /* of its value */
 	/* Reply slots: [head, tail), numbers grow for ever, capacity is a power of two. */
@@ -310,7 +310,7 @@ enum run {
 bool admission_enter(struct shard *s, struct client_conn *conn, const char *addr);
 void admission_leave(struct shard *s, struct client_conn *conn);
 /* May this command run in a reserved place? It may get an ordinary one here. */
-__attribute__((cold)) bool admission_serves(
+[[gnu::cold]] bool admission_serves(
 	struct shard *s, struct client_conn *conn, uint32_t argc, const struct bytes *argv);
 
 enum command_flag {
@@ -386,9 +386,9 @@ uint64_t presence_wait_ns(const struct shard *s);
 /* ---- oversize.c ---- */
 /* Answer a request that resp_parse() refuses because it is too large; false: it is broken. What is
  * to come of it is dropped by oversize_skip(), false: it goes on as no request does. */
-__attribute__((cold)) bool oversize_begin(
+[[gnu::cold]] bool oversize_begin(
 	struct shard *s, struct client_conn *conn, const uint8_t *p, size_t len, size_t *ret_used);
-__attribute__((cold)) bool oversize_skip(
+[[gnu::cold]] bool oversize_skip(
 	struct client_conn *conn, const uint8_t *p, size_t len, size_t *ret_used);
 
 /* ---- login.c ---- */
@@ -409,7 +409,7 @@ bool login_is_deaf_stranger(const struct client_conn *conn);
  * if that is less. */
 struct client_conn *login_overdue(const struct shard *s, uint64_t *ret_wait_ns);
 /* Count a refusal, and tell the log. */
-__attribute__((cold)) void login_audit(
+[[gnu::cold]] void login_audit(
 	struct shard *s, const struct client_conn *conn, enum denied why, const char *what);
 /* `user/name`, so that nobody passes for another user by the name that he gives himself. Valid
  * until the next call. */
@@ -474,7 +474,7 @@ enum run reply_ok(struct request *rq);
 bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case);
 enum { TEXT_ADD_MAX_BYTES = 1024 };
 /* Append formatted text, cut to that length. False: no room for that length, nothing added. */
-bool text_add(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] bool text_add(struct buf *b, const char *format, ...);
 
 /* ---- op_mail.c ---- */
 void op_mail_send(struct shard *s, unsigned to, const struct op_request *op);
@@ -664,10 +664,10 @@ bool is_redlock_key(const struct shard *s, struct bytes key);
 /* Printable, and no longer than a line of a log may be. */
 void text_shown(struct bytes text, char ret[TEXT_SHOWN_MAX_BYTES]);
 /* Note what the log is told of this lock when it is taken or given back. */
-__attribute__((cold)) void lock_log_begin(
+[[gnu::cold]] void lock_log_begin(
 	const struct shard *s, struct call *call, const struct op_request *op);
 /* The note of @call, now that @r is known. Its client may be gone. */
-__attribute__((cold)) void call_tell_log(const struct call *call, const struct result *r);
+[[gnu::cold]] void call_tell_log(const struct call *call, const struct result *r);
 
 /* ---- transaction_commands.c ---- */
 enum run multi_command(struct request *rq);
@@ -676,7 +676,7 @@ enum run discard_command(struct request *rq);
 enum run watch_command(struct request *rq);
 enum run unwatch_command(struct request *rq);
 /* True: the command follows a refused MULTI, and is answered. */
-__attribute__((cold)) bool transaction_refuses(struct request *rq);
+[[gnu::cold]] bool transaction_refuses(struct request *rq);
 
 /* ---- script_commands.c ---- */
 enum run eval_command(struct request *rq);

@@ -440,7 +440,7 @@ static void look_finish(struct shard *s, struct client_conn *conn, const struct 
 {
 	conn->looked = *r;
 	sha256_of(r->value, conn->looked_digest);
-	conn->looked.value = conn->looked.client = (struct bytes){0};
+	conn->looked.value = conn->looked.client = (struct bytes){};
 	conn->look = LOOK_DONE;
 	client_progress(s, conn);
 }

@@ -292,7 +292,7 @@ static struct gauge certificate_gauge(
 static struct gauge counter_gauge(const char *name, const _Atomic uint64_t *count)
 {
 	if (count == NULL)
-		return (struct gauge){0};
+		return (struct gauge){};
 	return (struct gauge){name, (int64_t)atomic_load_explicit(count, memory_order_relaxed)};
 }
 
@@ -318,7 +318,7 @@ static unsigned tls_gauges(const struct shard *s, struct gauge *ret)
 		{"tls_reload_errors", reload_errors},
 		{"tls_files_refused", is_refused},
 	};
-	_Static_assert(sizeof all / sizeof all[0] <= TLS_GAUGES_MAX, "the caller's array");
+	static_assert(sizeof all / sizeof all[0] <= TLS_GAUGES_MAX, "the caller's array");
 	unsigned n = 0;
 	for (unsigned i = 0; i < sizeof all / sizeof all[0]; i++)
 		if (all[i].name != NULL)
@@ -400,7 +400,7 @@ static unsigned node_gauges(
 		{"comparing", t->comparing && membership_role(m, cfg->self) == ROLE_MASTER},
 		counter_gauge("lacking_ms", s->cfg.lacking_ms),
 	};
-	_Static_assert(
+	static_assert(
 		sizeof all / sizeof all[0] + TLS_GAUGES_MAX <= GAUGES_MAX, "the caller's array");
 	unsigned n = 0;
 	for (unsigned i = 0; i < sizeof all / sizeof all[0]; i++)

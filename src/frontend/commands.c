@@ -93,7 +93,7 @@ const struct command commands[] = {
 	{"HOST:", http_command, 1, ARGS_MAX, CMD_ADMIN, 0, 0, RIGHT_GREET},
 };
 const unsigned commands_count = sizeof commands / sizeof commands[0];
-_Static_assert(
+static_assert(
 	sizeof commands / sizeof commands[0] <= COMMANDS_MAX, "indices fit a byte, load < 1/2");
 
 /* ---- lookup ---- */

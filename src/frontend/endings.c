@@ -115,7 +115,7 @@ static bool has_work(const struct client_conn *conn)
 enum { ONE_SEND_BYTES = 4096 };
 
 /* The env sends for a second at most after a close, however well the client reads. */
-__attribute__((cold)) void client_close_when_sent(struct shard *s, struct client_conn *conn)
+[[gnu::cold]] void client_close_when_sent(struct shard *s, struct client_conn *conn)
 {
 	if (conn->closing)
 		return;

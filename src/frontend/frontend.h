@@ -42,7 +42,7 @@ uint64_t clients_drain_wait_ns(const struct shard *s);
 
 /* ---- guests.c: calls from within the process ---- */
 enum { GUEST_THREAD = 0xff }; /* in the first byte of their tags, where a client's has its thread */
-_Static_assert(THREADS_MAX <= (int)GUEST_THREAD, "no thread has that number");
+static_assert(THREADS_MAX <= (int)GUEST_THREAD, "no thread has that number");
 /* False: out of memory. */
 bool guests_init(struct shard *s);
 void guests_free(struct shard *s);

@@ -29,8 +29,8 @@ enum {
 	ANSWER_TEXT_BYTES = MAIL_MAX_BYTES - (int)sizeof(struct mail_answer),
 	LIST_MAX_BYTES = 2 * 1024 * 1024, /* CLIENT LIST, all shards */
 };
-_Static_assert(sizeof(struct ask) <= MAIL_MAX_BYTES, "a question fits one record");
-_Static_assert(sizeof(struct mail_answer) <= MAIL_MAX_BYTES / 2, "room for text is left");
+static_assert(sizeof(struct ask) <= MAIL_MAX_BYTES, "a question fits one record");
+static_assert(sizeof(struct mail_answer) <= MAIL_MAX_BYTES / 2, "room for text is left");
 
 static void gather_free(struct gather *g)
 {
@@ -548,7 +548,7 @@ void gather_guest(struct shard *s, const struct guest_question *q)
 		call = call_new_guest(s);
 	if (call == NULL) {
 		free(g);
-		answer_guest(&q->guest, (struct bytes){0});
+		answer_guest(&q->guest, (struct bytes){});
 		return;
 	}
 	g->guest = q->guest;

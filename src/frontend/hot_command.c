@@ -7,7 +7,7 @@ enum {
 	HOT_COUNT = 10,
 	HOT_COUNT_MAX = 32, /* with longest keys 38 KB: below the least --output-limit */
 };
-_Static_assert((int)HOT_COUNT_MAX <= (int)LINES_SHOWN_MAX, "the engine tells of as many");
+static_assert((int)HOT_COUNT_MAX <= (int)LINES_SHOWN_MAX, "the engine tells of as many");
 
 /* Followed by the key. */
 struct hot_row {

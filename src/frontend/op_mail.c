@@ -47,13 +47,13 @@ struct mail_result {
 	uint8_t event; /* or receipt */
 };
 
-_Static_assert(sizeof(struct mail_result) == 56, "a cache line with its record");
-_Static_assert(
+static_assert(sizeof(struct mail_result) == 56, "a cache line with its record");
+static_assert(
 	sizeof(struct mail_op) + KEY_MAX_BYTES + 2UL * VALUE_MAX_BYTES + CLIENT_NAME_MAX_BYTES <=
 		MAIL_MAX_BYTES,
 	"an operation fits one record");
-_Static_assert(OP_OBSERVE < 1 << 4 && OUT_LIMIT < 1 << 4, "kinds and outcomes fit");
-_Static_assert(CLIENT_NAME_MAX_BYTES <= UINT8_MAX && VALUE_MAX_BYTES <= UINT16_MAX, "lengths fit");
+static_assert(OP_OBSERVE < 1 << 4 && OUT_LIMIT < 1 << 4, "kinds and outcomes fit");
+static_assert(CLIENT_NAME_MAX_BYTES <= UINT8_MAX && VALUE_MAX_BYTES <= UINT16_MAX, "lengths fit");
 
 static struct bytes take_view(const uint8_t **p, uint32_t len)
 {

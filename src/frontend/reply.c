@@ -338,7 +338,7 @@ void reply_no_copy(struct buf *b, bool of_one_key)
 }
 
 /* The error of an outcome that is none of the command's good ones. */
-__attribute__((cold)) static void reply_outcome(struct buf *b, const struct result *r)
+[[gnu::cold]] static void reply_outcome(struct buf *b, const struct result *r)
 {
 	switch (r->outcome) {
 	case OUT_NOTOWNER:

@@ -152,7 +152,7 @@ static bool within_budget(const struct shard *s, const struct client_conn *conn,
 	       client_unsent_bytes(conn) <= s->cfg.output_max_bytes - bytes;
 }
 
-__attribute__((cold, noinline)) static void too_slow(struct shard *s, struct client_conn *conn)
+[[gnu::cold, gnu::noinline]] static void too_slow(struct shard *s, struct client_conn *conn)
 {
 	s->clients->closed_slow++;
 	log_warn("client %s reads too slowly: %.1f MiB unsent, closed", conn->link->addr,
@@ -232,7 +232,7 @@ static void hold(struct shard *s, struct client_conn *conn, struct slot *slot, c
 }
 
 /* A reply that has no room as a push waits for its turn. */
-__attribute__((cold, noinline)) static void push_held(
+[[gnu::cold, gnu::noinline]] static void push_held(
 	struct shard *s, struct client_conn *conn, uint32_t n)
 {
 	struct slot *slot = pending_at(conn, n);

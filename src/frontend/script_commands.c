@@ -52,7 +52,7 @@ static int find_digest(struct bytes hex)
 static struct bytes find_text(struct bytes hex)
 {
 	uint8_t digest[SHA1_BYTES];
-	return take_hex(hex, digest) ? script_text(digest) : (struct bytes){0};
+	return take_hex(hex, digest) ? script_text(digest) : (struct bytes){};
 }
 
 static enum run not_understood(struct request *rq, const char *why)

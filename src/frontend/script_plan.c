@@ -284,7 +284,7 @@ static void prepare(struct lua *l, const struct plan_input *in)
 	l->n_argv = in->n_argv;
 	l->call = call;
 	l->secret = bytes_of(secret_value, 1);
-	l->guess = (struct bytes){0};
+	l->guess = (struct bytes){};
 }
 
 static bool run(struct lua *l, const struct plan_input *in, bool trial, bool exists,
@@ -372,14 +372,14 @@ static bool plan_replies(const struct trace t[STATES], struct script_plan *p)
 
 static bool plan(const struct plan_input *in, bool trial, struct script_plan *ret)
 {
-	static _Thread_local struct lua l;
+	static thread_local struct lua l;
 	struct trace t[STATES];
 	*ret = (struct script_plan){.why = NULL};
 	if (!lua_read(&l, in->text))
 		return refuse(ret, l.why);
 	prepare(&l, in);
 	if (!run(&l, in, trial, true, l.secret, &t[THEIRS]) ||
-		!run(&l, in, trial, false, (struct bytes){0}, &t[FREE]))
+		!run(&l, in, trial, false, (struct bytes){}, &t[FREE]))
 		return refuse(ret, l.why);
 	/* Its own value is what it compares with, or else what it writes. */
 	ret->value = l.guess.p != NULL ? l.guess : t[FREE].end.value;
@@ -426,7 +426,7 @@ bool script_is_understood(struct bytes text, const char **ret_why)
 
 void plan_look(struct buf *b, bool resp3, const struct plan_input *in, bool mine, uint64_t left_ns)
 {
-	static _Thread_local struct lua l;
+	static thread_local struct lua l;
 	struct script_plan p;
 	struct trace t;
 	uint64_t reply;

@@ -198,7 +198,7 @@ static struct bytes kept_find(const uint8_t digest[SHA1_BYTES])
 		if (atomic_load_explicit(&kept[i].ready, memory_order_acquire) &&
 			memcmp(kept[i].digest, digest, SHA1_BYTES) == 0)
 			return kept[i].text;
-	return (struct bytes){0};
+	return (struct bytes){};
 }
 
 /* Two threads may keep the same text at the same time: it then has two places. */

@@ -50,7 +50,7 @@ void times_reply(const struct buf *text, bool resp3, struct buf *b)
 {
 	static const char *const names[TIME_KINDS] = {
 		[TIME_GRANT] = "grant", [TIME_WAIT] = "wait", [TIME_HOLD] = "hold"};
-	struct times all = {0};
+	struct times all = {};
 	add_up(&all, text);
 	resp_map(b, resp3, TIME_KINDS);
 	for (unsigned kind = 0; kind < TIME_KINDS; kind++) {

@@ -189,7 +189,7 @@ static void start_report(struct collector *c)
 	rounds_start(&c->reports, c->now_ms);
 	memset(c->sent, 0, sizeof c->sent);
 	memset(c->received, 0, sizeof c->received);
-	c->incoming_probe = (struct probe){0};
+	c->incoming_probe = (struct probe){};
 	send_topics(c);
 	if (c->probe_round == 0 && send(c, PROBE, c->reports.current, NULL) == 0) {
 		c->probe_round = c->reports.current;
@@ -201,7 +201,7 @@ static void drop(struct decoded *d)
 {
 	free(d->reply);
 	free(d->values);
-	*d = (struct decoded){0};
+	*d = (struct decoded){};
 }
 
 static void finish_report(struct collector *c, bool complete)
@@ -211,7 +211,7 @@ static void finish_report(struct collector *c, bool complete)
 	for (unsigned i = 0; i < TOPICS; i++) {
 		drop(&c->last[i]);
 		c->last[i] = c->incoming[i];
-		c->incoming[i] = (struct decoded){0};
+		c->incoming[i] = (struct decoded){};
 	}
 	/* At a far node each probe is late. */
 	c->last_probe = c->incoming_probe;
@@ -254,7 +254,7 @@ static void take_probe(struct collector *c, const struct query *q)
 
 	if (in_time)
 		c->incoming_probe = probe;
-	c->late_probe = in_time ? (struct probe){0} : probe;
+	c->late_probe = in_time ? (struct probe){} : probe;
 	c->probe_round = 0;
 }
 

@@ -3,7 +3,6 @@
  * thread that serves locks waits for it, nor for its clients. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct http;

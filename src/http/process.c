@@ -56,8 +56,8 @@ static unsigned open_files(void)
 
 void process_write(struct buf *b)
 {
-	struct rusage u = {0};
-	struct rlimit files = {0};
+	struct rusage u = {};
+	struct rlimit files = {};
 	(void)getrusage(RUSAGE_SELF, &u);
 	(void)getrlimit(RLIMIT_NOFILE, &files);
 	write_one(b, "process_cpu_seconds_total", "counter", "CPU time of all threads.",

@@ -62,5 +62,5 @@ static inline int64_t number_of(const struct resp_value *map, const char *name)
 static inline struct bytes text_of(const struct resp_value *map, const char *name)
 {
 	const struct resp_value *v = value_of(map, name);
-	return v == NULL ? (struct bytes){0} : v->str;
+	return v == NULL ? (struct bytes){} : v->str;
 }

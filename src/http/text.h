@@ -6,7 +6,7 @@
 
 /* Append formatted text. Where memory is out nothing is added and @b->max becomes 1: text_failed().
  */
-void put(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void put(struct buf *b, const char *format, ...);
 static inline bool text_failed(const struct buf *b)
 {
 	return b->max == 1;

@@ -5,7 +5,6 @@
  * A backend counts what it has begun and not yet completed in conn->in_flight and io->in_flight. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -47,7 +47,7 @@ static int group_register(struct buffer_group *g, struct ring *ring, unsigned id
 
 int buffers_init(struct buffers *b, const struct buffer_shape shapes[BUFFER_GROUPS])
 {
-	*b = (struct buffers){0};
+	*b = (struct buffers){};
 	size_t bytes = HUGE_BYTES;
 	size_t entries = 0;
 	for (unsigned i = 0; i < BUFFER_GROUPS; i++) {
@@ -62,7 +62,7 @@ int buffers_init(struct buffers *b, const struct buffer_shape shapes[BUFFER_GROU
 	b->map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (b->map == MAP_FAILED) {
 		free(b->ours);
-		*b = (struct buffers){0};
+		*b = (struct buffers){};
 		return -ENOMEM;
 	}
 	b->map_bytes = bytes;
@@ -96,7 +96,7 @@ void buffers_fini(struct buffers *b)
 	if (b->map != NULL)
 		(void)munmap(b->map, b->map_bytes);
 	free(b->ours);
-	*b = (struct buffers){0};
+	*b = (struct buffers){};
 }
 
 const uint8_t *buffers_take(struct buffer_group *g, uint32_t cqe_flags)

@@ -62,7 +62,7 @@ static inline uint32_t user_data_generation(uint64_t ud)
 }
 
 /* The life of a slot, in this order; ENDED may follow OPEN directly. */
-enum conn_state {
+enum conn_state : uint8_t {
 	CONN_FREE,
 	CONN_OPEN,
 	CONN_FLUSHING,  /* sends the rest; input is dropped */
@@ -86,7 +86,7 @@ struct conn {
 	uint64_t give_up_ns; /* FLUSHING, LINGERING: mclk */
 	int fd;
 	uint32_t generation;
-	uint8_t state;     /* enum conn_state */
+	enum conn_state state;
 	uint8_t in_flight; /* requests that the backend has */
 	bool recv_ahead;   /* the kernel receives for this client until it is cancelled */
 	bool recv_armed, recv_armed_before, recv_cancelled, send_busy, cancelled;

@@ -109,7 +109,7 @@ void io_keep_alive(int fd, bool closely)
 
 uint64_t io_silent_ns(int fd)
 {
-	struct tcp_info info = {0};
+	struct tcp_info info = {};
 	socklen_t len = sizeof info;
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
 		return 0;
@@ -298,7 +298,7 @@ unsigned io_other_addresses(
 	if (strcmp(to.host, "*") == 0 || resolve(address, true, &all, why, sizeof why) != 0)
 		return 0;
 	for (const struct addrinfo *at = all; at != NULL && n < max; at = at->ai_next) {
-		struct sockaddr_storage ss = {0};
+		struct sockaddr_storage ss = {};
 		char text[IO_ADDRESS_BYTES];
 		memcpy(&ss, at->ai_addr, at->ai_addrlen);
 		format(&ss, text, sizeof text);
@@ -316,7 +316,7 @@ unsigned io_other_addresses(
 
 void io_local_address(int fd, char *ret, size_t bytes)
 {
-	struct sockaddr_storage ss = {0};
+	struct sockaddr_storage ss = {};
 	socklen_t len = sizeof ss;
 	(void)!getsockname(fd, (struct sockaddr *)&ss, &len);
 	format(&ss, ret, bytes);
@@ -324,7 +324,7 @@ void io_local_address(int fd, char *ret, size_t bytes)
 
 void io_peer_address(int fd, char *ret, size_t bytes)
 {
-	struct sockaddr_storage ss = {0};
+	struct sockaddr_storage ss = {};
 	socklen_t len = sizeof ss;
 	(void)!getpeername(fd, (struct sockaddr *)&ss, &len);
 	format(&ss, ret, bytes);

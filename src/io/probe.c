@@ -99,7 +99,7 @@ static int try_receive(struct ring *ring, int to, int from)
 	sqe->flags |= IOSQE_BUFFER_SELECT;
 	if (send(to, "x", 1, MSG_NOSIGNAL) != 1)
 		return -errno;
-	struct ring_cqe cqe = {0};
+	struct ring_cqe cqe = {};
 	unsigned n = 0;
 	for (unsigned i = 0; i < PROBE_TRIES && n == 0; i++) {
 		int err = ring_enter(ring, PROBE_WAIT_NS);

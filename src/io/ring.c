@@ -54,7 +54,7 @@ static int sysctl_disabled(void)
 
 static unsigned long long limit_of(int resource)
 {
-	struct rlimit limit = {0};
+	struct rlimit limit = {};
 	(void)!getrlimit(resource, &limit);
 	return (unsigned long long)limit.rlim_cur;
 }
@@ -154,7 +154,7 @@ static void describe(struct ring *r, const struct io_uring_params *p)
 
 int ring_init(struct ring *r, unsigned entries, unsigned cq_entries, char *why, size_t why_bytes)
 {
-	*r = (struct ring){0};
+	*r = (struct ring){};
 	struct io_uring_params p = {.cq_entries = cq_entries};
 	int err = init_with_patience(r, entries, &p);
 	if (err != 0) {
@@ -186,7 +186,7 @@ void ring_fini(struct ring *r)
 {
 	if (r->up)
 		io_uring_queue_exit(&r->uring);
-	*r = (struct ring){0};
+	*r = (struct ring){};
 }
 
 /* Show new entries to the kernel; how many it has yet to take. The index array is written as

@@ -4,17 +4,16 @@
  * most are enumerators there, so #ifndef cannot see them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include <liburing.h>
 
 enum { RING_REGISTER_PBUF_RING = 22 };
-_Static_assert((int)IORING_REGISTER_PBUF_RING == RING_REGISTER_PBUF_RING, "kernel ABI");
+static_assert((int)IORING_REGISTER_PBUF_RING == RING_REGISTER_PBUF_RING, "kernel ABI");
 
 enum { RING_CQE_BUFFER_SHIFT = 16 };
-_Static_assert((int)IORING_CQE_BUFFER_SHIFT == RING_CQE_BUFFER_SHIFT, "kernel ABI");
+static_assert((int)IORING_CQE_BUFFER_SHIFT == RING_CQE_BUFFER_SHIFT, "kernel ABI");
 
 #define RING_ENTER_NO_IOWAIT (1u << 7)
 #define RING_FEAT_NO_IOWAIT  (1u << 17)
@@ -27,7 +26,7 @@ struct ring_buf_reg {
 	uint16_t flags;
 	uint64_t reserved[3];
 };
-_Static_assert(sizeof(struct ring_buf_reg) == sizeof(struct io_uring_buf_reg), "kernel ABI");
+static_assert(sizeof(struct ring_buf_reg) == sizeof(struct io_uring_buf_reg), "kernel ABI");
 
 struct ring_wait_arg {
 	uint64_t sigmask;
@@ -35,7 +34,7 @@ struct ring_wait_arg {
 	uint32_t min_wait_us;
 	uint64_t timespec;
 };
-_Static_assert(sizeof(struct ring_wait_arg) == sizeof(struct io_uring_getevents_arg), "kernel ABI");
+static_assert(sizeof(struct ring_wait_arg) == sizeof(struct io_uring_getevents_arg), "kernel ABI");
 
 /* A completion, copied out of the ring. */
 struct ring_cqe {

@@ -262,7 +262,7 @@ static int uring_wait(struct io *io, uint64_t ns)
 
 /* One change of a key may end thousands of sends, and votes would wait behind these for many loops.
  * They call no handler and read no clock, so they make room at once. False: there was none. */
-__attribute__((cold)) static bool finish_sends(struct io *io)
+[[gnu::cold]] static bool finish_sends(struct io *io)
 {
 	unsigned kept = 0, had = io->batch_n;
 	for (unsigned i = 0; i < had; i++) {

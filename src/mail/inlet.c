@@ -16,14 +16,14 @@ struct record {
 	_Atomic uint32_t bytes; /* of the body, or WRAP; 0: not whole yet */
 	uint32_t unused;
 };
-_Static_assert(sizeof(struct record) == 8, "bodies must be 8-byte aligned");
+static_assert(sizeof(struct record) == 8, "bodies must be 8-byte aligned");
 
 /* Positions count bytes since the start and never wrap. */
 struct inlet {
-	_Alignas(LINE_BYTES) _Atomic uint64_t tail; /* end of what writers have taken */
-	_Alignas(LINE_BYTES) _Atomic uint64_t head; /* what is before it is cleared */
+	alignas(LINE_BYTES) _Atomic uint64_t tail; /* end of what writers have taken */
+	alignas(LINE_BYTES) _Atomic uint64_t head; /* what is before it is cleared */
 	/* The reader's own. */
-	_Alignas(LINE_BYTES) uint64_t next; /* the record to be taken next */
+	alignas(LINE_BYTES) uint64_t next; /* the record to be taken next */
 	uint64_t mark;
 	uint8_t *data; /* all; immutable, as the next one */
 	size_t ring_bytes;

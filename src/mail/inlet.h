@@ -7,7 +7,6 @@
  * whole yet". */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/bytes.h"

@@ -20,27 +20,27 @@ struct record {
 	uint16_t type;
 	uint16_t zero;
 };
-_Static_assert(sizeof(struct record) == 8, "bodies must be 8-byte aligned");
+static_assert(sizeof(struct record) == 8, "bodies must be 8-byte aligned");
 #define WRAP UINT32_MAX
 
 enum { RUNNING, SLEEPING };
 
 /* Positions count bytes since the start and never wrap. */
 struct ring {
-	_Alignas(LINE_BYTES) _Atomic uint64_t tail; /* written by the sender */
-	_Alignas(LINE_BYTES) _Atomic uint64_t head; /* written by the receiver */
+	alignas(LINE_BYTES) _Atomic uint64_t tail; /* written by the sender */
+	alignas(LINE_BYTES) _Atomic uint64_t head; /* written by the receiver */
 	/* The sender's own. */
-	_Alignas(LINE_BYTES) uint64_t tail_next; /* end of what is written; `tail` follows */
+	alignas(LINE_BYTES) uint64_t tail_next; /* end of what is written; `tail` follows */
 	uint64_t head_seen;
 	struct buf overflow; /* records, oldest at overflow_at */
 	size_t overflow_at;
 	bool listed; /* in mailbox.touched */
 	/* The receiver's own. */
-	_Alignas(LINE_BYTES) uint64_t head_next; /* end of what was taken; `head` follows */
-	uint64_t mark;                           /* how far mailbox_take() may go */
+	alignas(LINE_BYTES) uint64_t head_next; /* end of what was taken; `head` follows */
+	uint64_t mark;                          /* how far mailbox_take() may go */
 	uint64_t prefetched;
 	/* Immutable. Both read it for each record, so no line that either writes may hold it. */
-	_Alignas(LINE_BYTES) uint8_t *data;
+	alignas(LINE_BYTES) uint8_t *data;
 };
 
 /* Senders whose mail has not been read up to the mark, in turn. */
@@ -50,8 +50,8 @@ struct turns {
 };
 
 struct mailbox {
-	_Alignas(LINE_BYTES) _Atomic int state;
-	_Alignas(LINE_BYTES) struct mailbox_mesh *mesh;
+	alignas(LINE_BYTES) _Atomic int state;
+	alignas(LINE_BYTES) struct mailbox_mesh *mesh;
 	unsigned self;
 	/* Sender. */
 	unsigned touched_n;

@@ -8,7 +8,6 @@
  * A record is contiguous and 8-byte aligned; the reader gets a pointer into the ring. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

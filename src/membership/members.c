@@ -113,7 +113,7 @@ static void adopt(struct members *m, uint64_t now_ns, const struct membership *c
 	m->rival = 0;
 	m->proposed = m->half_made = false;
 	for (unsigned node = 1; node <= m->last_node; node++)
-		m->out[node] = (struct outgoing){0};
+		m->out[node] = (struct outgoing){};
 	note_addrs(m);
 	tell_all(m, now_ns);
 }

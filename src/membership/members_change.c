@@ -130,7 +130,7 @@ static void ask(struct members *m, uint64_t now_ns)
 static void phase_begin(struct members *m, uint64_t now_ns, enum change_phase phase)
 {
 	m->change.phase = phase;
-	m->change.answered = m->change.voted = (struct node_set){0};
+	m->change.answered = m->change.voted = (struct node_set){};
 	ask(m, now_ns);
 }
 
@@ -160,7 +160,7 @@ static void round_begin(struct members *m, uint64_t now_ns, struct step step)
 	}
 	m->proposed = true;
 	c->b = (struct change_ballot){n, m->self};
-	c->best = (struct change_ballot){0};
+	c->best = (struct change_ballot){};
 	c->value.epoch = 0;
 	members_see_ballot(m, c->b);
 	if (!members_abstains(m)) {
@@ -366,7 +366,7 @@ static int check_target(
 	const struct members *m, const struct members_target *t, char *why, size_t why_bytes)
 {
 	unsigned n_replicas = t->has_replicas ? t->n_replicas : 0;
-	struct node_set named = {0};
+	struct node_set named = {};
 	char text[200];
 	if (m->reg.committed.epoch == 0)
 		return refuse(why, why_bytes, -EINVAL, "ERR this node knows no configuration yet");

@@ -1,7 +1,6 @@
 #include "node/cgroup.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +79,7 @@ static bool has_limits(const char *controllers)
 
 struct cgroup_limits cgroup_limits(const char *root)
 {
-	struct cgroup_limits ret = {0};
+	struct cgroup_limits ret = {};
 	char line[PATH_MAX];
 	FILE *file = open_in(root, "proc/self/cgroup");
 	if (file == NULL)

@@ -222,7 +222,7 @@ static int set_masters(
 
 static int parse_cpus(const char *text, struct cpu_list *ret)
 {
-	struct cpu_list list = {0};
+	struct cpu_list list = {};
 	for (;;) {
 		uint64_t from = 0;
 		if (option_number(text, &from, &text) != 0)

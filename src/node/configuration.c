@@ -12,11 +12,11 @@
 
 enum { ABSTENTION_ATTEMPTS = 20 /* then the log warns of it */ };
 
-_Static_assert(sizeof((struct mail_setnodes_done){0}.error) == MEMBERS_ERROR_MAX_BYTES, "fits");
-_Static_assert(sizeof((struct mail_setnodes_done){0}.steps) ==
-		       MEMBERS_STEPS_MAX * sizeof(struct mail_step),
+static_assert(sizeof((struct mail_setnodes_done){}.error) == MEMBERS_ERROR_MAX_BYTES, "fits");
+static_assert(
+	sizeof((struct mail_setnodes_done){}.steps) == MEMBERS_STEPS_MAX * sizeof(struct mail_step),
 	"fits");
-_Static_assert(sizeof((struct mail_change){0}.text) == MEMBERS_TEXT_MAX_BYTES, "fits");
+static_assert(sizeof((struct mail_change){}.text) == MEMBERS_TEXT_MAX_BYTES, "fits");
 
 int configuration_init(struct node *n, const struct clocks *now)
 {
@@ -306,7 +306,7 @@ static void send_messages(struct node *n)
 	uint8_t room[CONFIG_MSG_MAX_BYTES]; /* no allocation, which could fail */
 	struct buf b = {.data = room, .cap = sizeof room, .max = sizeof room};
 	struct config_msg msg;
-	struct mail_config_msg head = {0};
+	struct mail_config_msg head = {};
 	while (members_take_message(n->members, &head.node, &msg)) {
 		b.len = 0;
 		int r = config_msg_encode(&b, &msg);

@@ -22,8 +22,8 @@ static void log_to_caller(void *context, enum log_level level, const char *messa
 	node->on_log(node->context, (enum locker_node_level)level, message);
 }
 
-_Static_assert(LOCKER_NODE_ERROR == (int)LOG_ERROR && LOCKER_NODE_WARN == (int)LOG_WARN &&
-		       LOCKER_NODE_INFO == (int)LOG_INFO && LOCKER_NODE_DEBUG == (int)LOG_DEBUG,
+static_assert(LOCKER_NODE_ERROR == (int)LOG_ERROR && LOCKER_NODE_WARN == (int)LOG_WARN &&
+		      LOCKER_NODE_INFO == (int)LOG_INFO && LOCKER_NODE_DEBUG == (int)LOG_DEBUG,
 	"levels are the same");
 
 /* A closed one would be the next file to be opened, and the log would go into the state file. */

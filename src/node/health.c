@@ -120,7 +120,7 @@ static uint32_t longest_hang_s(const struct node *n)
 bool node_health(struct locker_node *node, struct node_health *ret)
 {
 	struct node *n = atomic_load_explicit(&node->open, memory_order_acquire);
-	*ret = (struct node_health){0};
+	*ret = (struct node_health){};
 	if (n == NULL)
 		return false;
 	struct health h = atomic_load_explicit(&n->health, memory_order_acquire);

@@ -3,7 +3,6 @@
  * is of the same life. Owner: the control thread, but for reading. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

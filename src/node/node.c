@@ -26,7 +26,7 @@ enum {
 	FDS_DOOR = 2 * DOOR_SHAKES_MAX, /* handshakes by TLS, and who is on the way to a shard */
 };
 
-static __attribute__((format(printf, 4, 5))) int fail(
+[[gnu::format(printf, 4, 5)]] static int fail(
 	int r, char *why, size_t why_bytes, const char *format, ...)
 {
 	va_list args;

@@ -323,7 +323,7 @@ static int clean_line(const struct reading *r, char *line)
 /* Until the end of @f, or the first line that is wrong. */
 static int take_lines(struct reading *r, FILE *f, const char *name)
 {
-	uint32_t seen[OPTIONS_MAX] = {0};
+	uint32_t seen[OPTIONS_MAX] = {};
 	for (const struct option *o = r->table; o->name != NULL; o++)
 		CHECK(o - r->table < OPTIONS_MAX);
 	char line[LINE_MAX_BYTES];

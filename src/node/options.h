@@ -4,7 +4,6 @@
  * Flags win over the file, the file over the defaults. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -69,5 +68,5 @@ int option_number(const char *text, uint64_t *ret, const char **ret_end);
 /* @value without the quotation marks around it. 0, or -EINVAL with the end of a sentence. */
 int option_unquote(const char *value, char *ret, size_t ret_bytes, char *why, size_t why_bytes);
 /* Writes the text to @why; -EINVAL. */
-int option_refuse(char *why, size_t why_bytes, const char *format, ...)
-	__attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] int option_refuse(
+	char *why, size_t why_bytes, const char *format, ...);

@@ -9,7 +9,7 @@
 static void answer(const struct guest *g, const struct result *r)
 {
 	bool known = r != NULL && r->outcome == OUT_OK;
-	((node_answer_fn)g->fn)(g->context, known ? r->value : (struct bytes){0});
+	((node_answer_fn)g->fn)(g->context, known ? r->value : (struct bytes){});
 }
 
 unsigned node_shards(struct locker_node *node)

@@ -2,8 +2,6 @@
  * include/locker/node.h. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 #include "node/node.h"
 

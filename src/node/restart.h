@@ -3,7 +3,6 @@
  * so does the simulator's. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/frame.h"

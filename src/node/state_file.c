@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -58,9 +57,9 @@ enum {
 	WAY_TEXT_BYTES = 200,
 };
 
-_Static_assert(AT_CLUSTER + CLUSTER_NAME_MAX_BYTES + 1 <= AT_CONFIGS, "cluster name fits");
-_Static_assert(AT_CONFIGS + 2 * (int)MEMBERSHIP_MAX_BYTES <= AT_MORE, "configurations fit");
-_Static_assert(SLOT_BYTES + 4096 <= SLOT_DISTANCE, "slots are apart");
+static_assert(AT_CLUSTER + CLUSTER_NAME_MAX_BYTES + 1 <= AT_CONFIGS, "cluster name fits");
+static_assert(AT_CONFIGS + 2 * (int)MEMBERSHIP_MAX_BYTES <= AT_MORE, "configurations fit");
+static_assert(SLOT_BYTES + 4096 <= SLOT_DISTANCE, "slots are apart");
 
 static bool ballot_valid(struct change_ballot b)
 {

@@ -4,7 +4,6 @@
  * checksum, so that a torn write leaves the one before it. Owner: the control thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -26,7 +26,7 @@ enum {
 };
 
 /* The handler's self is the shard's, so its one function of ours finds the thread here. */
-static _Thread_local struct shard_thread *this_thread;
+static thread_local struct shard_thread *this_thread;
 
 /* A page fault at a time would cost a growing table a fifth more, and huge pages, 2 MB of zeroes at
  * a time, stop all clients for milliseconds on some virtual machines. So pages are had a little

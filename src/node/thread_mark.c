@@ -2,7 +2,7 @@
 #include "base/log.h"
 #include "node/internal.h"
 
-static _Thread_local bool ours;
+static thread_local bool ours;
 
 void thread_enter(const struct node *n)
 {

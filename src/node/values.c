@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -25,9 +26,8 @@ int option_number(const char *text, uint64_t *ret, const char **ret_end)
 		return -EINVAL;
 	for (; isdigit((unsigned char)*text); text++) {
 		uint64_t digit = (uint64_t)(*text - '0');
-		if (n > (UINT64_MAX - digit) / 10)
+		if (ckd_mul(&n, n, 10) || ckd_add(&n, n, digit))
 			return -ERANGE;
-		n = n * 10 + digit;
 	}
 	*ret = n;
 	*ret_end = text;

@@ -19,7 +19,7 @@ enum {
 
 static struct mail_progress progress_sum(const struct node *n)
 {
-	struct mail_progress sum = {0};
+	struct mail_progress sum = {};
 	for (unsigned i = 0; i < n->cfg.threads; i++) {
 		const struct mail_progress *p = &n->progress[i];
 		sum.slots_voting = (uint16_t)(sum.slots_voting + p->slots_voting);

@@ -2,8 +2,6 @@
  * Without one that listens nothing here does anything. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "locker/node.h"
 
 /* Does stderr lead to the journal? A program in between may have put a file or pipe there. */
@@ -13,6 +11,6 @@ bool notify_begin(struct locker_node *node);
 /* Before the node is freed. */
 void notify_end(void);
 /* One message, lines of NAME=value: the protocol of sd_notify(3). False: nobody took it. */
-bool notify_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] bool notify_say(const char *format, ...);
 /* The options are being read again, or have been. */
 void notify_reload(bool begins);

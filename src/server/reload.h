@@ -1,8 +1,6 @@
 /* SIGHUP: the options are read again, from where they were read at the start. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "locker/node.h"
 #include "node/config.h"
 

@@ -42,7 +42,7 @@ void tls_context_unref(struct tls_context *c)
 
 struct tls_dates tls_own_dates(const struct tls_context *c)
 {
-	return (struct tls_dates){0};
+	return (struct tls_dates){};
 }
 
 bool tls_complete_chain(struct tls_context *next, const struct tls_context *old)
@@ -67,7 +67,7 @@ int tls_rsa_bits(const struct tls_context *c)
 
 struct tls_dates tls_crl_dates(const struct tls_context *c)
 {
-	return (struct tls_dates){0};
+	return (struct tls_dates){};
 }
 
 unsigned tls_cas_without_crl(const struct tls_context *c)
@@ -77,7 +77,7 @@ unsigned tls_cas_without_crl(const struct tls_context *c)
 
 struct tls_dates tls_ca_dates(const struct tls_context *c)
 {
-	return (struct tls_dates){0};
+	return (struct tls_dates){};
 }
 
 struct tls *tls_accept(struct tls_context *c, int fd)

@@ -5,7 +5,7 @@
 
 static int64_t seconds_of(const ASN1_TIME *at)
 {
-	struct tm tm = {0};
+	struct tm tm = {};
 	return ASN1_TIME_to_tm(at, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
@@ -28,7 +28,7 @@ static void wait_for(struct tls_dates *d, const X509 *cert)
 
 struct tls_dates tls_own_dates(const struct tls_context *c)
 {
-	struct tls_dates d = {0};
+	struct tls_dates d = {};
 	STACK_OF(X509) *between = NULL;
 	const X509 *own = SSL_CTX_get0_certificate(c->ssl);
 	if (own != NULL)
@@ -45,7 +45,7 @@ struct tls_dates tls_own_dates(const struct tls_context *c)
 
 struct tls_dates tls_crl_dates(const struct tls_context *c)
 {
-	struct tls_dates d = {0};
+	struct tls_dates d = {};
 	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(c->ssl));
 	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
 		const X509_CRL *crl = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
@@ -60,7 +60,7 @@ struct tls_dates tls_crl_dates(const struct tls_context *c)
 
 struct tls_dates tls_ca_dates(const struct tls_context *c)
 {
-	struct tls_dates d = {0};
+	struct tls_dates d = {};
 	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(c->ssl));
 	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
 		const X509 *cert = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));

@@ -25,8 +25,7 @@ struct place {
 	char *why;
 };
 
-static __attribute__((format(printf, 2, 3))) bool refuse(
-	const struct place *at, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static bool refuse(const struct place *at, const char *format, ...)
 {
 	char text[TLS_WHY_BYTES / 2];
 	char line[16] = "";
@@ -42,7 +41,7 @@ static __attribute__((format(printf, 2, 3))) bool refuse(
 
 /* ---- keys: HKDF (RFC 5869) with SHA-256, and no salt ---- */
 
-_Static_assert((int)SECRET_KEY_BYTES == (int)SHA256_BYTES, "a key is a digest");
+static_assert((int)SECRET_KEY_BYTES == (int)SHA256_BYTES, "a key is a digest");
 
 static void keyed_digest(const uint8_t key[SECRET_KEY_BYTES], uint8_t pad, struct bytes text,
 	uint8_t ret[SHA256_BYTES])
@@ -180,7 +179,7 @@ bool secrets_read(const char *path, struct secrets *ret, char *why)
 	char text[FILE_MAX_BYTES + 1];
 	struct place at = {.path = path, .why = why};
 	ssize_t n = read_file(&at, text, sizeof text);
-	*ret = (struct secrets){0};
+	*ret = (struct secrets){};
 	bool good = n >= 0 && (n <= FILE_MAX_BYTES ||
 				      refuse(&at, "this is too long for a file with a secret"));
 	good = good && take_text(ret, &at, text, (size_t)n);

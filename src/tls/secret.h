@@ -1,7 +1,6 @@
 /* What the nodes of a cluster know, and nobody else. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

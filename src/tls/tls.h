@@ -8,7 +8,6 @@
  * Owner: one thread at a time for a connection; any thread may hold a context. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

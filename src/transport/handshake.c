@@ -16,7 +16,7 @@
  */
 #define FOLLOWS "max-lease may be raised"
 
-static __attribute__((format(printf, 3, 4))) int refuse(
+[[gnu::format(printf, 3, 4)]] static int refuse(
 	char *why, size_t why_bytes, const char *format, ...)
 {
 	va_list args;

@@ -1,7 +1,6 @@
 /* What nodes tell each other first, and why they refuse one another. Pure: no socket, no clock. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -41,7 +40,7 @@ struct identity {
 		uint64_t links;            /* bit per index */
 	} live[NODE_ID_MAX + 1];
 };
-_Static_assert(THREADS_MAX <= 64, "a bit per link");
+static_assert(THREADS_MAX <= 64, "a bit per link");
 
 /* The dialer's hello, for link @link_index. */
 void handshake_offer(

@@ -25,7 +25,7 @@ struct try {
 	size_t why_bytes;
 };
 
-static __attribute__((format(printf, 3, 4))) int fail(int r, struct try *t, const char *format, ...)
+[[gnu::format(printf, 3, 4)]] static int fail(int r, struct try *t, const char *format, ...)
 {
 	va_list args;
 	va_start(args, format);

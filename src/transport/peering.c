@@ -269,7 +269,7 @@ static void greet(struct peering *p, struct conn *c, const struct target *t)
 	else
 		handshake_offer(p->self, c->link, peering_mclk(p), &h);
 	if (probes || (t->tells && !t->behind))
-		h.config = (struct membership){0}; /* no link is wanted */
+		h.config = (struct membership){}; /* no link is wanted */
 	/* The first configuration every node has from its own options, which may name the others by
 	 * addresses of their own: there only a move is told. */
 	bool is_first = p->self->config.epoch == 1;

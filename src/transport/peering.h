@@ -23,7 +23,7 @@ enum {
 	PEERING_BACKOFF_MAX_MS = 2000,
 	PEERING_POLL_MAX = PEERING_IN_MAX + PEERING_OUT_MAX + 1,
 };
-_Static_assert((int)PEERING_OUT_MAX >= (int)PEERING_TARGETS_MAX,
+static_assert((int)PEERING_OUT_MAX >= (int)PEERING_TARGETS_MAX,
 	"those that do not answer leave room for the others");
 
 struct peering_hooks {

@@ -236,7 +236,7 @@ static bool is_direct(const struct shard *s, const struct peer *peer)
 void peers_send(struct shard *s, const uint8_t *to, unsigned n, const struct msg *m)
 {
 	struct peers *p = s->peers;
-	struct bytes encoded = {0};
+	struct bytes encoded = {};
 
 	for (unsigned i = 0; i < n; i++) {
 		/* Whatever its epoch, as far as is known here: who has asked may have moved on a

@@ -12,7 +12,7 @@ enum {
 	DRAINED_BYTES = 5 << 20, /* ... until so few are left */
 	SLOW_AGES = 10, /* times age_max_ns: longer than the commands of a burst are repeated */
 };
-_Static_assert((int)WATCHED_BYTES < DRAINED_BYTES, "or large messages keep a link above that");
+static_assert((int)WATCHED_BYTES < DRAINED_BYTES, "or large messages keep a link above that");
 
 /* kappa = (1 + rho) / (1 - rho), protocol.md 2.1 */
 static uint64_t times_kappa_up(uint64_t ns, uint32_t drift_ppm)
@@ -100,7 +100,7 @@ bool frame_open(struct shard *s, struct peer_link *pl)
 
 /* A burst of large values must not cost all clients the link. So a link with a backlog loses large
  * messages first, and the peer is told. True: this one is lost. */
-__attribute__((cold)) static bool shed(struct shard *s, struct peer_link *pl, size_t bytes)
+[[gnu::cold]] static bool shed(struct shard *s, struct peer_link *pl, size_t bytes)
 {
 	struct peer *peer = s->peers->peer[pl->node];
 	uint64_t drain_ns = s->peers->age_max_ns * (BACKLOG_BYTES - DRAINED_BYTES) / BACKLOG_BYTES;
@@ -168,11 +168,11 @@ struct bytes link_encode(struct shard *s, struct peer_link *pl, const struct msg
 {
 	struct buf *out = link_room(s, pl, MSG_MAX_BYTES);
 	if (out == NULL)
-		return (struct bytes){0};
+		return (struct bytes){};
 	size_t at = out->len;
 	int result = msg_encode(out, m);
 	link_written(s, pl, result, s->now.mclk);
-	return result == 0 ? bytes_of(out->data + at, out->len - at) : (struct bytes){0};
+	return result == 0 ? bytes_of(out->data + at, out->len - at) : (struct bytes){};
 }
 
 unsigned link_encode_votes(

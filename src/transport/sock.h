@@ -3,7 +3,6 @@
  * Non-blocking; all return -errno, -EAGAIN when poll is to be asked, never -EINTR. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

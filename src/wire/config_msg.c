@@ -10,7 +10,7 @@
  * then the configuration. */
 enum { FIXED_BYTES = 48 };
 
-_Static_assert(FIXED_BYTES + MEMBERSHIP_MAX_BYTES <= CONFIG_MSG_MAX_BYTES, "every one fits");
+static_assert(FIXED_BYTES + MEMBERSHIP_MAX_BYTES <= CONFIG_MSG_MAX_BYTES, "every one fits");
 
 static bool is_ballot(struct change_ballot b)
 {

@@ -47,16 +47,16 @@ enum {
 			  CLIENT_NAME_MAX_BYTES,
 };
 
-_Static_assert((int)MSG_WORST_BYTES <= (int)MSG_MAX_BYTES, "every legal message fits");
-_Static_assert(MSG_HEAD_BYTES + FIELDS_MAX_BYTES + KEY_MAX_BYTES + CLIENT_NAME_MAX_BYTES +
-			       (int)SYNC_BODY_MAX_BYTES <=
-		       (int)MSG_MAX_BYTES,
+static_assert((int)MSG_WORST_BYTES <= (int)MSG_MAX_BYTES, "every legal message fits");
+static_assert(MSG_HEAD_BYTES + FIELDS_MAX_BYTES + KEY_MAX_BYTES + CLIENT_NAME_MAX_BYTES +
+			      (int)SYNC_BODY_MAX_BYTES <=
+		      (int)MSG_MAX_BYTES,
 	"also one full of entries");
-_Static_assert((int)CONFIG_MSG_MAX_BYTES <= (int)SYNC_BODY_MAX_BYTES, "and one of a configuration");
-_Static_assert((int)MSG_FLAGS_ALL == UINT8_MAX, "every bit of the flags means something");
-_Static_assert(MSG_MAX_BYTES <= UINT16_MAX, "the length is a u16");
-_Static_assert(FRAME_HEADER_BYTES + MSG_MAX_BYTES <= FRAME_MAX_BYTES, "a frame holds any message");
-_Static_assert(CLIENT_NAME_MAX_BYTES <= UINT8_MAX, "the length of a name is a u8");
+static_assert((int)CONFIG_MSG_MAX_BYTES <= (int)SYNC_BODY_MAX_BYTES, "and one of a configuration");
+static_assert((int)MSG_FLAGS_ALL == UINT8_MAX, "every bit of the flags means something");
+static_assert(MSG_MAX_BYTES <= UINT16_MAX, "the length is a u16");
+static_assert(FRAME_HEADER_BYTES + MSG_MAX_BYTES <= FRAME_MAX_BYTES, "a frame holds any message");
+static_assert(CLIENT_NAME_MAX_BYTES <= UINT8_MAX, "the length of a name is a u8");
 
 /* protocol.md 2.4, what a message of each type makes no sense without. A value may be empty, so it
  * is needed by nobody; an ACCEPT that writes back what it found has the op_id it found, maybe 0. */
@@ -148,7 +148,7 @@ int frame_header_decode(const uint8_t *p, size_t len, struct frame_header *ret)
 /* A message's shape is its type and its fields. A lock and its release have three shapes. Encoder
  * and decoder pass these as constants, so the compiler folds the general rules for each of them. */
 #define SHAPE(type, has) ((unsigned)(has) << 8 | (unsigned)(type))
-#define FOLDED           inline __attribute__((always_inline))
+#define FOLDED           [[gnu::always_inline]] static inline
 
 enum {
 	USUAL_TRYLOCK = SHAPE(MSG_TRYLOCK, HAS_UID | HAS_LEASE),
@@ -169,7 +169,7 @@ static unsigned msg_has(const struct msg *m)
 	       (unsigned)(m->held_ns != 0) * HAS_HELD | (unsigned)(m->cursor != 0) * HAS_CURSOR;
 }
 
-static FOLDED size_t fields_bytes(unsigned has)
+FOLDED size_t fields_bytes(unsigned has)
 {
 	/* By HAS_UID, HAS_LEASE, HAS_PREV and HAS_B. */
 	static const uint8_t first[] = {
@@ -209,7 +209,7 @@ static bool reply_valid(const struct msg *m)
 }
 
 /* Whether @m, which has @shape, is a message that may be sent: one rule for both ends. */
-static FOLDED bool msg_valid(const struct msg *m, unsigned shape)
+FOLDED bool msg_valid(const struct msg *m, unsigned shape)
 {
 	unsigned type = (uint8_t)shape, has = shape >> 8;
 	if (type == 0 || type > MSG_TYPE_MAX)
@@ -235,7 +235,7 @@ static FOLDED bool msg_valid(const struct msg *m, unsigned shape)
 	return any_of == 0 || (any_of & has) != 0 || ((any_of & WITH_VALUE) && value);
 }
 
-static FOLDED uint8_t *put_fields(uint8_t *p, const struct msg *m, unsigned has)
+FOLDED uint8_t *put_fields(uint8_t *p, const struct msg *m, unsigned has)
 {
 	if (has & HAS_UID) {
 		put_u64(p, m->uid.n);
@@ -271,7 +271,7 @@ static FOLDED uint8_t *put_fields(uint8_t *p, const struct msg *m, unsigned has)
 
 /* What follows the fields; NULL: one was sent as zero, which would make a second way to write the
  * same message. */
-static FOLDED const uint8_t *get_fields(const uint8_t *p, struct msg *m, unsigned has)
+FOLDED const uint8_t *get_fields(const uint8_t *p, struct msg *m, unsigned has)
 {
 	if (has & HAS_UID) {
 		m->uid = (struct ballot){get_u64(p), get_u64(p + 8)};
@@ -331,7 +331,7 @@ void msg_encode_plain_vote(uint8_t *p, const struct msg *m)
 	put_u64(p + 8, 0);
 }
 
-static FOLDED int encode(struct buf *b, const struct msg *m, unsigned shape)
+FOLDED int encode(struct buf *b, const struct msg *m, unsigned shape)
 {
 	unsigned has = shape >> 8;
 	CHECK(msg_valid(m, shape));
@@ -369,7 +369,7 @@ int msg_encode(struct buf *b, const struct msg *m)
 }
 
 /* Read what put_head() writes, and clear the rest of @m. */
-static FOLDED void get_head(const uint8_t *restrict p, struct msg *restrict m)
+FOLDED void get_head(const uint8_t *restrict p, struct msg *restrict m)
 {
 	msg_clear(m);
 	m->type = p[2];
@@ -380,8 +380,7 @@ static FOLDED void get_head(const uint8_t *restrict p, struct msg *restrict m)
 	m->req = get_u64(p + 16);
 }
 
-static FOLDED int decode(
-	const uint8_t *restrict p, size_t len, struct msg *restrict m, unsigned shape)
+FOLDED int decode(const uint8_t *restrict p, size_t len, struct msg *restrict m, unsigned shape)
 {
 	unsigned has = shape >> 8;
 	size_t msg_bytes = get_u16(p);

@@ -22,12 +22,12 @@ enum {
 
 [[gnu::nonstring]] static const uint8_t hello_magic[8] = "locker\r\n";
 
-_Static_assert(HELLO_PREFIX_BYTES + COMMON_BYTES + REASON_MAX_BYTES + FIXED_BYTES +
-			       (int)MEMBER_ADDR_MAX_BYTES + CLUSTER_NAME_MAX_BYTES +
-			       (int)MEMBERSHIP_MAX_BYTES <=
-		       HELLO_MAX_BYTES,
+static_assert(HELLO_PREFIX_BYTES + COMMON_BYTES + REASON_MAX_BYTES + FIXED_BYTES +
+			      (int)MEMBER_ADDR_MAX_BYTES + CLUSTER_NAME_MAX_BYTES +
+			      (int)MEMBERSHIP_MAX_BYTES <=
+		      HELLO_MAX_BYTES,
 	"every legal hello fits");
-_Static_assert(REASON_MAX_BYTES <= UINT8_MAX, "the length of a reason is a u8");
+static_assert(REASON_MAX_BYTES <= UINT8_MAX, "the length of a reason is a u8");
 
 /* What a hello that is not a refusal must satisfy, at both ends. */
 static bool hello_valid(const struct hello *h)

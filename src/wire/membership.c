@@ -18,11 +18,11 @@ enum {
 	MEMBER_HEAD_BYTES = 10,
 };
 
-_Static_assert(
+static_assert(
 	FIXED_BYTES + (MASTERS_MAX + REPLICAS_MAX) * (MEMBER_HEAD_BYTES + MEMBER_ADDR_MAX_BYTES) <=
 		MEMBERSHIP_MAX_BYTES,
 	"the largest configuration fits");
-_Static_assert(MEMBER_ADDR_MAX_BYTES <= UINT8_MAX, "the length of an address is a u8");
+static_assert(MEMBER_ADDR_MAX_BYTES <= UINT8_MAX, "the length of an address is a u8");
 
 /* ---- who is in it ---- */
 
@@ -131,7 +131,7 @@ static void list_remove(struct member *list, uint8_t *n, uint8_t node)
 			list[kept++] = list[i];
 	CHECK(kept + 1U == *n);
 	*n = (uint8_t)kept;
-	list[kept] = (struct member){0};
+	list[kept] = (struct member){};
 }
 
 static void next_masters(struct membership *m, uint8_t joined, uint8_t departed)

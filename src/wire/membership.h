@@ -3,7 +3,6 @@
  * Pure; little-endian; every bound is checked before it is believed. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/bytes.h"

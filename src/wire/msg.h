@@ -195,7 +195,7 @@ static inline bool msg_is_plain_vote(const struct msg *m)
 static inline void msg_clear(struct msg *m)
 {
 	enum { PIECE_BYTES = 64, REST_AT = 2 * PIECE_BYTES };
-	_Static_assert(sizeof *m > REST_AT, "three pieces");
+	static_assert(sizeof *m > REST_AT, "three pieces");
 	uint8_t *p = (uint8_t *)m;
 	memset(p, 0, PIECE_BYTES);
 	memset(p + PIECE_BYTES, 0, PIECE_BYTES);

@@ -38,7 +38,7 @@ enum resp_status resp_parse(
 /* Writers append to @b; on a full buffer nothing is written and b->len is unchanged (the caller
  * notices an over-full connection by its byte budget). @resp3: the dialect. */
 void resp_simple(struct buf *b, const char *s); /* +OK */
-void resp_error(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void resp_error(struct buf *b, const char *fmt, ...);
 /* -WORD text; CR and LF and other control bytes in the text become spaces */
 void resp_int(struct buf *b, int64_t v);
 void resp_bulk(struct buf *b, struct bytes v);

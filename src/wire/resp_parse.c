@@ -69,7 +69,7 @@ static inline uint8_t *short_count(uint8_t *p, uint8_t mark, uint32_t *ret)
 
 static enum resp_status wrong_mark(struct cursor *c)
 {
-	static _Thread_local char why[] = "expected '$', got '?'";
+	static thread_local char why[] = "expected '$', got '?'";
 	uint8_t got = c->p[c->pos];
 	why[sizeof why - 3] = (char)(got < 0x20 || got >= 0x7f ? '?' : got);
 	return broken(c, why);

@@ -17,9 +17,9 @@ enum {
 	WRITTEN_BYTES = 56,
 };
 
-_Static_assert(FIXED_BYTES + UID_BYTES + WRITTEN_BYTES + KEY_MAX_BYTES + VALUE_MAX_BYTES +
-			       CLIENT_NAME_MAX_BYTES <=
-		       SYNC_BODY_MAX_BYTES,
+static_assert(FIXED_BYTES + UID_BYTES + WRITTEN_BYTES + KEY_MAX_BYTES + VALUE_MAX_BYTES +
+			      CLIENT_NAME_MAX_BYTES <=
+		      SYNC_BODY_MAX_BYTES,
 	"the largest entry fits a reply");
 
 /* An entry that is no more is named by what a log keeps of it. */

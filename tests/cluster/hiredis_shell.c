@@ -2,7 +2,6 @@
  * answer each: OK, HELD, LOST, ERROR and its text. usage: hiredis_shell HOST PORT [USER PASSWORD]
  */
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

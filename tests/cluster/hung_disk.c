@@ -26,13 +26,13 @@ static void hang(const char *variable)
 		(void)usleep(LOOK_US);
 }
 
-__attribute__((visibility("default"))) int fsync(int fd)
+[[gnu::visibility("default")]] int fsync(int fd)
 {
 	hang("HUNG_DISK");
 	return (int)syscall(SYS_fsync, fd);
 }
 
-__attribute__((visibility("default"))) int open(const char *file, int oflag, ...)
+[[gnu::visibility("default")]] int open(const char *file, int oflag, ...)
 {
 	va_list more;
 
@@ -44,7 +44,7 @@ __attribute__((visibility("default"))) int open(const char *file, int oflag, ...
 	return openat(AT_FDCWD, file, oflag, mode);
 }
 
-__attribute__((visibility("default"))) FILE *fopen(const char *filename, const char *modes)
+[[gnu::visibility("default")]] FILE *fopen(const char *filename, const char *modes)
 {
 	FILE *(*next)(const char *, const char *);
 

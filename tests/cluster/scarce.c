@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,7 +11,7 @@
 static atomic_long fails_in;
 static bool has_no_threads;
 
-__attribute__((constructor)) static void start_counting(void)
+[[gnu::constructor]] static void start_counting(void)
 {
 	const char *at = getenv("SCARCE_AT");
 
@@ -35,12 +34,12 @@ static bool lacks_memory(void)
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
-__typeof__(malloc) __real_malloc, __wrap_malloc;
-__typeof__(calloc) __real_calloc, __wrap_calloc;
-__typeof__(realloc) __real_realloc, __wrap_realloc;
-__typeof__(aligned_alloc) __real_aligned_alloc, __wrap_aligned_alloc;
-__typeof__(strdup) __real_strdup, __wrap_strdup;
-__typeof__(pthread_create) __real_pthread_create, __wrap_pthread_create;
+typeof(malloc) __real_malloc, __wrap_malloc;
+typeof(calloc) __real_calloc, __wrap_calloc;
+typeof(realloc) __real_realloc, __wrap_realloc;
+typeof(aligned_alloc) __real_aligned_alloc, __wrap_aligned_alloc;
+typeof(strdup) __real_strdup, __wrap_strdup;
+typeof(pthread_create) __real_pthread_create, __wrap_pthread_create;
 
 void *__wrap_malloc(size_t bytes)
 {

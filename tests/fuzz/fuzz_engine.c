@@ -84,7 +84,7 @@ static struct bytes pick_value(struct drive *d)
 {
 	switch (take(d) % VALUES) {
 	case 0:
-		return (struct bytes){0};
+		return (struct bytes){};
 	case 1:
 		return bytes_str("x");
 	case 2:
@@ -211,7 +211,7 @@ static struct msg make_msg(struct drive *d, uint8_t type)
 	if (type == MSG_ACCEPT && flags & 8)
 		m.remaining_ns = UINT64_C(500) * flags * MS;
 	if (type == MSG_EXTEND && flags & 1)
-		m.uid = (struct ballot){0};
+		m.uid = (struct ballot){};
 	if (type == MSG_READ || type == MSG_EXTEND || (type == MSG_STAND && flags & 7))
 		m.n = pick_n(d);
 	if (type == MSG_STAND)
@@ -219,7 +219,7 @@ static struct msg make_msg(struct drive *d, uint8_t type)
 	if (type == MSG_SYNC) {
 		m.flags |= flags & 1 ? MSG_ONE_KEY : 0;
 		m.cursor = flags & 2 ? hash_bytes(m.key) : flags & 4 ? pick_n(d) : 0;
-		m.key = flags & 3 ? m.key : (struct bytes){0};
+		m.key = flags & 3 ? m.key : (struct bytes){};
 	}
 	return m;
 }

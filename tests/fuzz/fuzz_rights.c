@@ -47,7 +47,7 @@ static struct wire *dial_anew(void)
 		hang_up(x);
 	buf_fini(&x->link.out);
 	buf_fini(&x->in);
-	*x = (struct wire){0};
+	*x = (struct wire){};
 	w.n_ops = 0;
 	return dial(0);
 }

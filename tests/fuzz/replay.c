@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* Far beyond any stored input. */
 enum { INPUT_MAX_BYTES = 4 << 20, PATH_MAX_BYTES = 4096 };
 
-static _Noreturn void give_up(const char *path, const char *why)
+[[noreturn]] static void give_up(const char *path, const char *why)
 {
 	(void)fprintf(stderr, "%s: %s\n", path, why);
 	exit(1);

@@ -102,7 +102,7 @@ static struct ballot held_by_most(
 {
 	unsigned majority = shape_majority(&f->config);
 	if (count_bits(f->there) < majority)
-		return (struct ballot){0};
+		return (struct ballot){};
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		unsigned same = 0;
 		for (unsigned o = id; o <= w->nodes && held[id].n != 0; o++)
@@ -110,7 +110,7 @@ static struct ballot held_by_most(
 		if ((f->there >> id & 1) && same >= majority)
 			return held[id];
 	}
-	return (struct ballot){0};
+	return (struct ballot){};
 }
 
 /* What a majority has released is live on fewer masters than could bring it back by their word
@@ -142,7 +142,7 @@ static void check_majority(struct world *w, unsigned k, const struct ballot *hel
 	const struct force *forces, unsigned n_forces)
 {
 	struct key *key = &w->key[k];
-	struct ballot majority = {0};
+	struct ballot majority = {};
 	for (unsigned f = 0; f < n_forces && majority.n == 0; f++)
 		majority = held_by_most(w, held, &forces[f]);
 	if (ballot_eq(majority, key->majority))
@@ -174,7 +174,7 @@ void check_release(struct world *w, unsigned k, uint64_t token)
 	if (cid == 0)
 		return;
 	key->released[key->n_released++ % RELEASED_MAX] = (struct ballot){token, cid};
-	key->majority = (struct ballot){0}; /* look again */
+	key->majority = (struct ballot){}; /* look again */
 	check_key(w, k);
 }
 
@@ -205,11 +205,11 @@ static bool is_unused(const struct world *w, unsigned k)
 void check_key(struct world *w, unsigned k)
 {
 	if (is_unused(w, k)) {
-		w->key[k].majority = (struct ballot){0};
+		w->key[k].majority = (struct ballot){};
 		return;
 	}
-	struct ballot held[NODES_MAX + 1] = {0};
-	bool refused[NODES_MAX + 1] = {0};
+	struct ballot held[NODES_MAX + 1] = {};
+	bool refused[NODES_MAX + 1] = {};
 	struct force forces[NODES_MAX];
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		struct node *n = &w->node[id];

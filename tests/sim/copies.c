@@ -38,7 +38,7 @@ static void hide(struct world *w, unsigned id, unsigned k)
 {
 	struct node *n = &w->node[id];
 	struct showing *i = showing_of(&w->key[k], n->shown[k]);
-	n->shown[k] = (struct ballot){0};
+	n->shown[k] = (struct ballot){};
 	if (i == NULL)
 		return;
 	i->on &= (uint16_t)~(1u << id);
@@ -77,13 +77,13 @@ static void look_at_master(struct world *w, unsigned id, unsigned k)
 /* What every master that acts by this epoch shows; {0, 0}: nothing. */
 static struct ballot shown_by_all(struct world *w, unsigned k, uint64_t epoch)
 {
-	struct ballot all = {0};
+	struct ballot all = {};
 	for (unsigned id = 1; id <= w->nodes; id++) {
 		const struct node *n = &w->node[id];
 		if (!n->up || !is_master(w, id) || n->config.epoch != epoch)
 			continue;
 		if (n->shown[k].n == 0 || (all.n != 0 && !ballot_eq(all, n->shown[k])))
-			return (struct ballot){0};
+			return (struct ballot){};
 		all = n->shown[k];
 	}
 	return all;

@@ -148,7 +148,7 @@ static void check_key_of(struct world *w, unsigned id, unsigned k, const struct 
 	}
 	const struct lease *l = lease_of(w, id, k);
 	bool holds = l != NULL && lease_is_live(l);
-	struct ballot uid = holds ? lease_uid(l) : (struct ballot){0};
+	struct ballot uid = holds ? lease_uid(l) : (struct ballot){};
 	if (was->lock.n != 0 && !ballot_eq(uid, was->lock))
 		check_dropped(w, id, k, ev, l);
 	if (holds)
@@ -158,7 +158,7 @@ static void check_key_of(struct world *w, unsigned id, unsigned k, const struct 
 	if (holds && !ballot_eq(uid, was->entry) && is_message(ev, MSG_TRYLOCK))
 		check_vote(w, id, k, uid);
 	was->entry = uid;
-	was->lock = holds && lease_is_visible(l) ? uid : (struct ballot){0};
+	was->lock = holds && lease_is_visible(l) ? uid : (struct ballot){};
 	was->end_ns = holds ? l->end_ns : 0;
 }
 

@@ -166,8 +166,8 @@ static bool may_overtake(const struct world *w, unsigned id, uint64_t then)
  * (protocol.md 4). */
 static void in_order(struct world *w, uint64_t round_ns)
 {
-	unsigned node[6] = {0};
-	uint64_t asked_at[6] = {0};
+	unsigned node[6] = {};
+	uint64_t asked_at[6] = {};
 	unsigned k = (unsigned)below(w, w->keys), n = w->clients < 6 ? w->clients : 6;
 	/* Places are of hybrid clocks, which differ until the next heartbeat. */
 	uint64_t gap_ns = HEARTBEAT_MS * MS + round_ns / 4, lease_ns = probe_longest_ms(w) * MS;

@@ -10,8 +10,6 @@
  * - a replica compares instance and version of what it is told: one master tells, in order. */
 #pragma once
 
-#include <stdbool.h>
-
 /* What is broken. Sections are those of engine/protocol.md. */
 enum mutant {
 	/* voting, 2.5 */

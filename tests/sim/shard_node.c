@@ -134,7 +134,7 @@ static void end_free(struct end *e)
 	buf_fini(&e->link.out);
 	buf_fini(&e->in);
 	buf_fini(&e->on_way);
-	*e = (struct end){0};
+	*e = (struct end){};
 }
 
 static void end_finish(struct shard_node *sn, struct end *e)

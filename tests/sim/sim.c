@@ -13,7 +13,7 @@
 static struct world world;
 
 /* The engine checks itself; whoever looks wants to know which seed it was. */
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	violation(&world, RUN_CRASHED, "check %s, %s:%d", condition, file, line);
 	_exit(RUN_CRASHED);
@@ -62,7 +62,7 @@ static const char help[] =
 	"lost,\n"
 	"4 crashed. The first line then names the seed to repeat it with.\n";
 
-static _Noreturn void usage(const char *what, const char *value)
+[[noreturn]] static void usage(const char *what, const char *value)
 {
 	(void)fprintf(stderr, "sim: %s%s; sim --help tells more\n", what, value);
 	exit(RUN_USAGE);
@@ -99,7 +99,7 @@ static enum drill drill_of(const char *text)
 	return drill;
 }
 
-static _Noreturn void say(bool mutants)
+[[noreturn]] static void say(bool mutants)
 {
 	if (mutants)
 		mutants_list(stdout);

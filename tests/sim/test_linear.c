@@ -17,7 +17,7 @@ void violation(struct world *w, enum verdict_of_run what, const char *format, ..
 	w->verdict = what;
 }
 
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	(void)fprintf(stderr, "%s:%d: %s\n", file, line, condition);
 	abort();

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <semaphore.h>
-#include <stdbool.h>
 #include <stdlib.h>
 
 atomic_int names_asked;

@@ -41,7 +41,7 @@ static inline void make_lock(bool extend, const char *value)
 static inline int setup(void **state)
 {
 	memset(&events, 0, sizeof events);
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	world_open(&world, (struct locker_client_options){.value_prefix = "p-"});
 	make_lock(true, "v");
 	return 0;

@@ -216,7 +216,7 @@ void tell(unsigned to, unsigned from, const struct config_msg *msg)
 
 struct config_msg said(unsigned id, unsigned to, uint8_t kind)
 {
-	struct config_msg msg = {0};
+	struct config_msg msg = {};
 	uint8_t whom = 0;
 	assert_true(members_take_message(w.m[id], &whom, &msg));
 	assert_int_equal(whom, to);

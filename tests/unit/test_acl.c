@@ -55,7 +55,7 @@ static void test_acl_passwords(void **state)
 	assert_string_equal(login(acl, "c", "anything")->name, "c");
 	assert_null(login(acl, "nobody", "abc"));
 	assert_null(login(acl, "", ""));
-	assert_null(acl_login(acl, bytes_of("a\0", 2), bytes_str("abc"), &(unsigned){0}));
+	assert_null(acl_login(acl, bytes_of("a\0", 2), bytes_str("abc"), &(unsigned){}));
 	assert_null(login(acl, "a-name-that-is-longer-than-any-user-may-have", "abc"));
 	assert_null(acl->fallback);
 	acl_free(acl);

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -61,8 +61,8 @@ static void test_arena_block_sizes_waste_little(void **state)
 static void test_arena_refuses_impossible_sizes(void **state)
 {
 	struct arena *a = *state;
-	expect_assert_failure(arena_alloc(a, 0));
-	expect_assert_failure(arena_alloc(a, ARENA_BLOCK_MAX + 1));
+	expect_assert_failure((void)arena_alloc(a, 0));
+	expect_assert_failure((void)arena_alloc(a, ARENA_BLOCK_MAX + 1));
 	expect_assert_failure(arena_block_bytes(SIZE_MAX));
 	expect_assert_failure(arena_free(a, 0, 32));
 	expect_assert_failure(arena_free(a, 2, 32));
@@ -77,7 +77,7 @@ static void test_arena_refuses_impossible_sizes(void **state)
 static void test_arena_empty_range_gives_nothing(void **state)
 {
 	(void)state;
-	_Alignas(64) uint8_t mem[3 * ARENA_UNIT];
+	alignas(64) uint8_t mem[3 * ARENA_UNIT];
 	struct arena a;
 	for (size_t bytes = 0; bytes < 3 * ARENA_UNIT; bytes++) {
 		arena_init(&a, mem, bytes);

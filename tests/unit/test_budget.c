@@ -19,7 +19,7 @@ static void test_budget_gives_all_and_no_more(void **state)
 	for (unsigned seed = 1; seed <= 100; seed++) {
 		struct budget all = {.left = ALL, .parts = PARTS};
 		struct budget_part parts[PARTS];
-		uint64_t used[PARTS] = {0};
+		uint64_t used[PARTS] = {};
 		unsigned taken = 0;
 		prng_seed(&random, seed);
 		for (unsigned i = 0; i < PARTS; i++)

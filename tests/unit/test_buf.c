@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
-_Noreturn void check_fail(const char *condition, const char *file, int line);
+[[noreturn]] void check_fail(const char *condition, const char *file, int line);
 
 /* In place of the weak one of src/base, so that expect_assert_failure() sees a failed CHECK. */
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -101,7 +101,7 @@ static void test_buf_shrink_gives_back_only_empty_large_ones(void **state)
 	(void)state;
 	struct buf b;
 	buf_init(&b, 0);
-	uint8_t block[4000] = {0};
+	uint8_t block[4000] = {};
 	assert_int_equal(buf_append(&b, block, sizeof block), 0);
 	buf_shrink(&b, 512);
 	assert_int_equal(b.len, sizeof block);

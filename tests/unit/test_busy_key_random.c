@@ -49,7 +49,7 @@ static unsigned draw(unsigned bound)
 static void draw_distances(void)
 {
 	static const unsigned ways_ms[] = {1, 1, 1, 1, 2, 5, 15, 30, 50, 70, 100};
-	unsigned far_ms[NODES_MAX + 1] = {0};
+	unsigned far_ms[NODES_MAX + 1] = {};
 	for (unsigned id = 1; id <= t.f->n; id++) {
 		far_ms[id] = ONE_OF(ways_ms);
 		t.way_ms = far_ms[id] > t.way_ms ? far_ms[id] : t.way_ms;
@@ -181,7 +181,7 @@ static void die_in_the_middle(unsigned id, enum fate fate, unsigned patience_ms)
 
 static bool all_are_served(unsigned seed, enum fate fate)
 {
-	t = (struct trial){0};
+	t = (struct trial){};
 	prng_seed(&t.dice, seed);
 	t.f = fixture_new(draw(3) == 0 ? 5 : 3, NULL);
 	t.n_clients = 2 + draw(CLIENTS_MAX - 1);

@@ -12,7 +12,7 @@ static void every_byte_of_every_length_counts(void **state)
 {
 	(void)state;
 	for (size_t len = 0; len < LONGEST; len++) {
-		uint8_t a[LONGEST] = {0}, b[LONGEST] = {0};
+		uint8_t a[LONGEST] = {}, b[LONGEST] = {};
 		for (size_t at = 0; at < LONGEST; at++) {
 			b[at] = 1;
 			bool expected = at >= len && len >= 8 && len <= 32;
@@ -32,7 +32,7 @@ static void copy_has_every_byte_and_no_more(void **state)
 	for (size_t at = 0; at < LONGEST; at++)
 		from[at] = (uint8_t)(at + 1);
 	for (size_t len = 0; len < LONGEST - 1; len++) {
-		uint8_t to[LONGEST] = {0}, expected[LONGEST] = {0};
+		uint8_t to[LONGEST] = {}, expected[LONGEST] = {};
 		memcpy(expected + 1, from + 1, len);
 		assert_ptr_equal(bytes_put(to + 1, bytes_of(from + 1, len)), to + 1 + len);
 		assert_memory_equal(to, expected, LONGEST);

@@ -99,7 +99,7 @@ static void command_is_killed_if_no_new_guard_can_be_started(void **state)
 
 static void stopped_guard_goes_on_and_keeps_to_its_last_term(void **state)
 {
-	siginfo_t info = {0};
+	siginfo_t info = {};
 	struct child c = start_sleep(1, 600 * SECOND_NS);
 	assert_int_equal(kill(c.guard, SIGSTOP), 0);
 	wait_for(c.guard, WSTOPPED);

@@ -13,7 +13,7 @@ static const struct column columns[] = {{"key", false}, {"n", true}};
 
 static void assert_shown(struct table *t, const char *text)
 {
-	struct buf shown = {0};
+	struct buf shown = {};
 	FILE *f = memory_text_open(&shown);
 
 	assert_int_equal(table_show(t, f), !strstr(text, "out of memory"));

@@ -378,7 +378,7 @@ static void test_client_slow_reader_is_closed(void **state)
 	x->link.in_flight_bytes = 7900;
 	complete(b, (struct result){.outcome = OUT_NULL});
 	assert_false(x->close_wanted);
-	char value[200] = {0};
+	char value[200] = {};
 	complete(a, (struct result){.outcome = OUT_OK, .value = bytes_of(value, sizeof value)});
 	assert_true(x->close_wanted && !x->flushed);
 	expect(x, "");
@@ -418,7 +418,7 @@ static void test_client_protocol_error_ends_after_replies(void **state)
 	w.defer = true;
 	queue(x, with("GET $", key));
 	resp_command(&x->in, 1, &(struct bytes){(const uint8_t *)"PING", 4});
-	buf_append(&x->in, "*1\r\n$x\r\n", 8);
+	assert_int_equal(buf_append(&x->in, "*1\r\n$x\r\n", 8), 0);
 	feed(x);
 	assert_false(x->close_wanted);
 	say(x, "PING");

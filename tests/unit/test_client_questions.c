@@ -114,7 +114,7 @@ static void test_client_questions_a_walk_ends_the_turn(void **state)
 static void test_client_questions_a_long_pattern_looks_at_fewer_keys(void **state)
 {
 	struct wire *x = dial(0);
-	char text[200] = {0};
+	char text[200] = {};
 	memset(text, 'a', sizeof text - 1);
 	say(x, with("SCAN 0 COUNT 1000 MATCH $*", text));
 	assert_int_equal(w.scan_count, 1000);

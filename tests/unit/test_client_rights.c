@@ -137,7 +137,7 @@ static bool starts(const struct wire *x, const char *text)
 static void ask(struct wire *x, const char *user, const char *call, const char *key)
 {
 	char greeting[64];
-	struct wire fresh = {0};
+	struct wire fresh = {};
 	if (x->open)
 		hang_up(x);
 	buf_fini(&x->link.out);

@@ -125,7 +125,7 @@ static void test_clock_bends_all_durations_alike(void **state)
 	assert_true(middle.mclk + 1 >= before.mclk + before.mclk / 2);
 	assert_true(middle.mclk <= after.mclk + after.mclk / 2 + 1);
 
-	struct clocks now = {0};
+	struct clocks now = {};
 	struct io_clock fresh = anchored(0, 0, middle.mclk, middle.mclk);
 	clock_advance(&fresh, middle.mclk + 3, middle.mclk + 3, &now);
 	assert_int_equal(now.slow, 3);
@@ -136,7 +136,7 @@ static void test_clock_shows_what_its_owner_reads(void **state)
 {
 	(void)state;
 	struct io_clock c;
-	struct io_clock_view view = {0};
+	struct io_clock_view view = {};
 	struct clocks before, after;
 	assert_int_equal(setenv("LOCKER_TEST_CLOCK_RATE_PPM", "-300000", 1), 0);
 	io_clock_init(&c);

@@ -10,7 +10,7 @@
 #include "base/check.h"
 
 /* In place of the weak one of src/base, so that expect_assert_failure() sees a failed CHECK. */
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -106,7 +106,7 @@ static void test_config_msg_of_every_kind_survives(void **state)
 	assert_survives(&m);
 	/* It abstains, and has promised nothing. */
 	m = msg_of(CONFIG_REFUSE);
-	m.b = (struct change_ballot){0};
+	m.b = (struct change_ballot){};
 	assert_survives(&m);
 }
 
@@ -209,7 +209,7 @@ static void test_config_msg_decode_refuses_what_lacks_something(void **state)
 	struct config_msg accept = msg_of(CONFIG_ACCEPT);
 	assert_refused(&accept, 0, 1, CONFIG_PROMISE);
 	struct config_msg m = promise_with_a_vote();
-	m.config = (struct membership){0};
+	m.config = (struct membership){};
 	struct buf b;
 	buf_init(&b, 0);
 	expect_assert_failure(config_msg_encode(&b, &m));

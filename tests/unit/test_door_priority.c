@@ -18,7 +18,7 @@
 static void steady_trickle_is_no_crowd(void **state)
 {
 	(void)state;
-	struct door_load load = {0};
+	struct door_load load = {};
 	for (unsigned i = 0; i < 10 * DOOR_BURST_MS; i++)
 		door_load_add(&load, MS, DOOR_SHARE * MS);
 	assert_false(load.crowded);
@@ -27,7 +27,7 @@ static void steady_trickle_is_no_crowd(void **state)
 static void quiet_day_allows_one_burst(void **state)
 {
 	(void)state;
-	struct door_load load = {0};
+	struct door_load load = {};
 	door_load_add(&load, 0, DAY_NS);
 	door_load_add(&load, BURST_NS - MS, 0);
 	assert_false(load.crowded);
@@ -49,7 +49,7 @@ static void expected_crowd_gives_way_only_after_its_time(void **state)
 static void long_flood_is_over_after_half_a_burst(void **state)
 {
 	(void)state;
-	struct door_load load = {0};
+	struct door_load load = {};
 	door_load_add(&load, DAY_NS, DAY_NS);
 	door_load_add(&load, 0, DOOR_SHARE * BURST_NS / 2);
 	assert_true(load.crowded);
@@ -94,7 +94,7 @@ static bool note_turn(void *arg)
 static void first_thread_takes_over_when_the_crowd_is_gone(void **state)
 {
 	(void)state;
-	struct diary d = {0};
+	struct diary d = {};
 	_Atomic bool expect = false;
 	int nice = getpriority(PRIO_PROCESS, 0);
 	door_take_turns(&(struct door_turns){

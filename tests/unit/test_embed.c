@@ -373,7 +373,7 @@ static void test_embed_refuses_nonsense(void **state)
 	assert_null(node);
 	assert_int_equal(strlen(why), sizeof why - 1);
 	assert_int_equal(
-		locker_node_new(&(struct locker_node_options){0}, &node, NULL, 0), LOCKER_USAGE);
+		locker_node_new(&(struct locker_node_options){}, &node, NULL, 0), LOCKER_USAGE);
 	expect_refused("id 1\nlisen none\n", LOCKER_USAGE, "config:2: unknown option lisen");
 	expect_refused("listen nowhere\n", LOCKER_USAGE, "config:1: listen nowhere");
 	expect_refused("masters 1=127.0.0.1:7501\n", LOCKER_USAGE, "needs --id");
@@ -440,7 +440,7 @@ static void test_embed_leaves_the_process_alone(void **state)
 {
 	(void)state;
 	struct sigaction pipe_before, pipe_after, size_before, size_after;
-	sigset_t mask_before = {0}, mask_after = {0};
+	sigset_t mask_before = {}, mask_after = {};
 	struct rlimit files_before, files_after;
 	_Atomic unsigned lines = 0;
 	int ends[2];
@@ -581,7 +581,7 @@ static void test_embed_a_node_that_gives_up(void **state)
 {
 	(void)state;
 	struct locker_node *nodes[NODES];
-	struct heard h = {0};
+	struct heard h = {};
 	char why[512] = "";
 	start_cluster(nodes, "");
 	assert_int_equal(locker_node_free(nodes[2]), LOCKER_OK);

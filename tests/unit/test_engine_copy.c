@@ -334,7 +334,7 @@ static void test_copy_batches_have_a_size(void **state)
 {
 	(void)state;
 	struct fixture *f = following(small_batches);
-	struct spy spy = {0};
+	struct spy spy = {};
 	f->lose = spy_on;
 	f->lose_arg = &spy;
 	char key[32];

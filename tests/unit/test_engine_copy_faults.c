@@ -106,7 +106,7 @@ static void test_copy_applies_only_what_fits(void **state)
 {
 	(void)state;
 	struct fixture *f = fixture_new(4, one_slot);
-	struct spy spy = {0};
+	struct spy spy = {};
 	f->lose = spy_on;
 	f->lose_arg = &spy;
 	fixture_run_ms(f, 300);
@@ -139,7 +139,7 @@ static void test_copy_begins_anew_after_nonsense(void **state)
 {
 	(void)state;
 	struct fixture *f = fixture_new(4, one_slot);
-	struct spy spy = {0};
+	struct spy spy = {};
 	f->lose = spy_on;
 	f->lose_arg = &spy;
 	lock_ok(f, 1, "k", "v");
@@ -382,7 +382,7 @@ static void test_copy_master_dies_between_pages(void **state)
 {
 	(void)state;
 	struct fixture *f = fixture_new(4, one_slot);
-	struct spy spy = {0};
+	struct spy spy = {};
 	fixture_crash(f, REPLICA);
 	for (unsigned i = 0; i < 1000; i++) {
 		char key[32];
@@ -590,7 +590,7 @@ static bool overrun_log(struct fixture *f, uint8_t from, uint8_t to, const struc
 	o->gap[o->n] = *m;
 	o->gap[o->n].verdict = VERDICT_GAP;
 	o->gap[o->n].flags = 0;
-	o->gap[o->n++].value = (struct bytes){0};
+	o->gap[o->n++].value = (struct bytes){};
 	return true;
 }
 

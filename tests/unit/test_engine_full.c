@@ -542,7 +542,7 @@ static struct span bytes_around_the_splits(void)
 	chosen_bytes = 0;
 	struct fixture *f = fixture_new(4, one_of_chosen_threads);
 	const struct engine *e = f->node[1].engine;
-	struct span bytes = {0};
+	struct span bytes = {};
 	fixture_run_ms(f, 200);
 	for (unsigned n = 0; 1U << e->table.leases.depth <= f->node[1].cfg.slots;) {
 		bytes.before = table_net_bytes(e);

@@ -50,7 +50,7 @@ static uint64_t held_token(struct fixture *f)
 static void test_master_replaces_only_abandoned_attempts(void **state)
 {
 	(void)state;
-	struct ballot none = {0};
+	struct ballot none = {};
 	for (unsigned i = 0; i < 4; i++) {
 		struct fixture *f = fixture_new(3, NULL);
 		struct ballot a = ballot_after(f, 10), b = ballot_after(f, 20);
@@ -76,14 +76,14 @@ static void test_master_keeps_the_end_of_a_repeated_vote(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	struct ballot a = ballot_after(f, 10);
-	trylock(f, a, (struct ballot){0}, 0, 1000);
+	trylock(f, a, (struct ballot){}, 0, 1000);
 	fixture_run_ms(f, 900);
-	trylock(f, a, (struct ballot){0}, 0, 60000);
+	trylock(f, a, (struct ballot){}, 0, 60000);
 	send_uid(f, MSG_CONFIRM, a);
 	assert_int_equal(held_token(f), a.n);
 	fixture_run_ms(f, 102);
 	assert_int_equal(held_token(f), 0);
-	trylock(f, a, (struct ballot){0}, 0, 60000); /* once more, after its end */
+	trylock(f, a, (struct ballot){}, 0, 60000); /* once more, after its end */
 	send_uid(f, MSG_CONFIRM, a);
 	assert_int_equal(held_token(f), 0);
 	fixture_free(f);
@@ -96,7 +96,7 @@ static void test_master_lets_go_of_a_lock_only_when_a_later_one_is_granted(void 
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	struct ballot a = ballot_after(f, 10), b = ballot_after(f, 20);
-	trylock(f, a, (struct ballot){0}, 0, 60000);
+	trylock(f, a, (struct ballot){}, 0, 60000);
 	send_uid(f, MSG_CONFIRM, a);
 	send_flagged(f, MSG_CONFIRM, MSG_ANSWER, b);
 	assert_int_equal(held_token(f), a.n);
@@ -112,7 +112,7 @@ static void test_master_takes_no_confirm_of_an_older_node_for_a_grant(void **sta
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	struct ballot held = ballot_after(f, 10), forgotten = ballot_after(f, 20);
-	trylock(f, held, (struct ballot){0}, 0, 60000);
+	trylock(f, held, (struct ballot){}, 0, 60000);
 	send_flagged(f, MSG_CONFIRM, 0, held);
 	assert_int_equal(held_token(f), held.n);
 	send_flagged(f, MSG_CONFIRM, 0, forgotten);
@@ -127,14 +127,14 @@ static bool votes_late(const char *read_key, bool after_release)
 	struct fixture *f = fixture_new(3, NULL);
 	struct ballot before = ballot_after(f, 10), refused = ballot_after(f, 20);
 	struct msg read = {.type = MSG_READ, .key = bytes_str(read_key), .req = 1};
-	trylock(f, before, (struct ballot){0}, 0, 60000);
-	trylock(f, refused, (struct ballot){0}, 0, 60000);
+	trylock(f, before, (struct ballot){}, 0, 60000);
+	trylock(f, refused, (struct ballot){}, 0, 60000);
 	if (!after_release)
 		fixture_msg(f, 2, 1, read);
 	send_uid(f, MSG_RELEASE, before);
 	if (after_release)
 		fixture_msg(f, 2, 1, read);
-	trylock(f, refused, (struct ballot){0}, MSG_GRANTED, 60000);
+	trylock(f, refused, (struct ballot){}, MSG_GRANTED, 60000);
 	send_uid(f, MSG_CONFIRM, refused);
 	bool votes = held_token(f) == refused.n;
 	fixture_free(f);
@@ -157,7 +157,7 @@ static void test_master_obeys_names_exactly(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	struct ballot a = ballot_after(f, 10), other = {a.n, 78};
-	trylock(f, a, (struct ballot){0}, 0, 60000);
+	trylock(f, a, (struct ballot){}, 0, 60000);
 	send_uid(f, MSG_CONFIRM, other);
 	assert_int_equal(fixture_stats(f, 1).promises, 1);
 	send_uid(f, MSG_CONFIRM, a);
@@ -185,10 +185,10 @@ static void test_master_seals_what_it_has_not_seen(void **state)
 		struct ballot a = ballot_after(f, 10), b = ballot_after(f, 5),
 			      c = ballot_after(f, 20);
 		send_uid(f, types[i], a);
-		trylock(f, a, (struct ballot){0}, 0, 60000);
-		trylock(f, b, (struct ballot){0}, 0, 60000);
+		trylock(f, a, (struct ballot){}, 0, 60000);
+		trylock(f, b, (struct ballot){}, 0, 60000);
 		assert_int_equal(fixture_stats(f, 1).promises, 0);
-		trylock(f, c, (struct ballot){0}, 0, 60000);
+		trylock(f, c, (struct ballot){}, 0, 60000);
 		assert_int_equal(fixture_stats(f, 1).promises, 1);
 		fixture_free(f);
 	}
@@ -200,7 +200,7 @@ static void test_master_accepts_only_what_it_promised(void **state)
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
 	struct ballot a = ballot_after(f, 10);
-	trylock(f, a, (struct ballot){0}, 0, 60000);
+	trylock(f, a, (struct ballot){}, 0, 60000);
 	send_uid(f, MSG_CONFIRM, a);
 	fixture_msg(f, 2, 1,
 		(struct msg){.type = MSG_PREPARE, .key = bytes_str("k"), .b = {a.n + 10, 77, 0}});

@@ -232,7 +232,7 @@ static void test_outcome_limit_of_memory(void **state)
 {
 	(void)state;
 	static char value[VALUE_MAX_BYTES + 1];
-	unsigned taken[2] = {0};
+	unsigned taken[2] = {};
 	memset(value, 'v', VALUE_MAX_BYTES);
 	for (unsigned big = 0; big < 2; big++) {
 		struct fixture *f = fixture_new(1, little_memory);

@@ -9,10 +9,10 @@
 
 #include "base/prng.h"
 
-_Noreturn void check_fail(const char *condition, const char *file, int line);
+[[noreturn]] void check_fail(const char *condition, const char *file, int line);
 
 /* In place of the weak one of src/base, so that expect_assert_failure() sees a failed CHECK. */
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -58,7 +58,7 @@ static void assert_header_equal(const struct frame_header *a, const struct frame
 static void test_frame_header_survives_the_wire(void **state)
 {
 	(void)state;
-	uint8_t bytes[FRAME_HEADER_BYTES + 100] = {0};
+	uint8_t bytes[FRAME_HEADER_BYTES + 100] = {};
 	struct frame_header got;
 	frame_header_encode(bytes, &header_sample);
 	assert_int_equal(frame_header_decode(bytes, sizeof bytes, &got), 0);
@@ -76,7 +76,7 @@ static void test_frame_header_survives_the_wire(void **state)
 static void test_frame_header_waits_for_the_whole_frame(void **state)
 {
 	(void)state;
-	uint8_t bytes[FRAME_HEADER_BYTES + 100] = {0};
+	uint8_t bytes[FRAME_HEADER_BYTES + 100] = {};
 	struct frame_header got = {.count = 77};
 	frame_header_encode(bytes, &header_sample);
 	for (size_t len = 0; len < sizeof bytes; len++)
@@ -116,7 +116,7 @@ static void test_frame_header_refuses_what_is_no_frame(void **state)
 		{72, 8, UINT64_MAX}, /* hlc_n */
 	};
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-		uint8_t bytes[FRAME_HEADER_BYTES + 100] = {0};
+		uint8_t bytes[FRAME_HEADER_BYTES + 100] = {};
 		struct frame_header got;
 		frame_header_encode(bytes, &header_sample);
 		memcpy(bytes + wrong[i].at, &wrong[i].v, wrong[i].bytes);
@@ -536,13 +536,13 @@ static void test_frame_msg_decode_keeps_limits_of_numbers(void **state)
 	struct msg m = msg_of(MSG_REPLY);
 	m.uid = uid;
 	assert_refused(&m, AT_FIELDS, 8, BALLOT_MAX + 1);
-	m.uid = (struct ballot){0};
+	m.uid = (struct ballot){};
 	m.prev = uid;
 	assert_refused(&m, AT_FIELDS, 8, UINT64_MAX);
-	m.prev = (struct ballot){0};
+	m.prev = (struct ballot){};
 	m.b = (struct version){1, 2, 3};
 	assert_refused(&m, AT_FIELDS, 8, BALLOT_MAX + 1);
-	m.b = (struct version){0};
+	m.b = (struct version){};
 	m.n = 1;
 	assert_refused(&m, AT_FIELDS, 8, BALLOT_MAX + 1);
 	m.n = 0;
@@ -622,7 +622,7 @@ static void test_frame_msg_encode_checks_what_it_sends(void **state)
 static void test_frame_msg_peek_refuses_wrong_heads(void **state)
 {
 	(void)state;
-	uint8_t bytes[100] = {0};
+	uint8_t bytes[100] = {};
 	uint16_t slot = 7;
 	size_t len = 7;
 	put_u16(bytes + AT_SLOT, SLOTS_MAX - 1);

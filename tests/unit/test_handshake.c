@@ -235,7 +235,7 @@ static void test_handshake_one_without_a_configuration_asks_for_ours(void **stat
 	struct hello answer;
 	hello.node = 7;
 	hello.status = NODE_NONMEMBER;
-	hello.config = (struct membership){0};
+	hello.config = (struct membership){};
 	assert_int_equal(check(), 0);
 	assert_true(handshake_asks(&hello));
 	assert_false(handshake_newer(&us, &hello));

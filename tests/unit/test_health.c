@@ -36,7 +36,7 @@ static void pause_a_little(int *waited_ms)
 /* Until the node says @part of itself. */
 static struct node_health until_it_says(struct locker_node *node, const char *part)
 {
-	struct node_health health = {0};
+	struct node_health health = {};
 	for (int ms = 0; !node_health(node, &health) || strstr(health.text, part) == NULL;)
 		pause_a_little(&ms);
 	return health;
@@ -78,7 +78,7 @@ static void until_turned(struct locker_node *node, struct node_turns *since)
 static void test_health_one_thread_that_hangs(void **state)
 {
 	struct locker_node *node = start_node(ALONE "threads 2\n");
-	struct node_turns turns = {0};
+	struct node_turns turns = {};
 	until_turned(node, &turns);
 	until_turned(node, &turns);
 
@@ -107,7 +107,7 @@ static void test_health_one_thread_that_hangs(void **state)
 static void test_health_of_a_node_that_has_given_up(void **state)
 {
 	static struct node n;
-	const struct clocks now = {0};
+	const struct clocks now = {};
 
 	n.status_told.status = NODE_ACTIVE;
 	health_note(&n, &now);

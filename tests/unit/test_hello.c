@@ -8,10 +8,10 @@
 
 #include "largest_membership.h"
 
-_Noreturn void check_fail(const char *condition, const char *file, int line);
+[[noreturn]] void check_fail(const char *condition, const char *file, int line);
 
 /* In place of the weak one of src/base, so that expect_assert_failure() sees a failed CHECK. */
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -123,7 +123,7 @@ static void test_hello_without_a_configuration(void **state)
 	(void)state;
 	struct hello h = sample;
 	h.status = NODE_NONMEMBER;
-	h.config = (struct membership){0};
+	h.config = (struct membership){};
 	assert_survives(&h);
 	h.peer_addr[0] = '\0';
 	assert_survives(&h);
@@ -233,7 +233,7 @@ static void test_hello_refuses_wrong_bytes(void **state)
 		{AT_CONFIG + 18, 1, 4}, /* masters */
 	};
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-		uint8_t bytes[HELLO_MAX_BYTES] = {0};
+		uint8_t bytes[HELLO_MAX_BYTES] = {};
 		struct hello got = {.node = 99};
 		size_t need;
 		(void)hello_encode(bytes, &sample);

@@ -11,7 +11,7 @@
 
 static void test_histogram_small_values_are_exact(void **state)
 {
-	struct histogram h = {0};
+	struct histogram h = {};
 
 	(void)state;
 	assert_int_equal(histogram_quantile(&h, 0.5), 0);
@@ -27,7 +27,7 @@ static void test_histogram_is_off_by_little(void **state)
 {
 	(void)state;
 	for (uint64_t ns = 1; ns < UINT64_C(1) << 40; ns += ns / 7 + 1) {
-		struct histogram h = {0};
+		struct histogram h = {};
 
 		histogram_add(&h, ns);
 		histogram_add(&h, UINT64_MAX / 2);
@@ -39,7 +39,7 @@ static void test_histogram_is_off_by_little(void **state)
 
 static void test_histogram_merge_is_as_if_in_one(void **state)
 {
-	struct histogram all = {0}, some[2] = {{0}, {0}};
+	struct histogram all = {}, some[2] = {{0}, {0}};
 
 	(void)state;
 	for (uint64_t i = 0; i < 1000; i++) {
@@ -52,7 +52,7 @@ static void test_histogram_merge_is_as_if_in_one(void **state)
 
 static void test_histogram_file(void **state)
 {
-	struct histogram h = {0};
+	struct histogram h = {};
 	char *text = NULL;
 	size_t bytes = 0;
 	FILE *f = open_memstream(&text, &bytes);

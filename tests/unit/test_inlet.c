@@ -151,7 +151,7 @@ static void test_inlet_many_writers(void **state)
 	(void)state;
 	struct writers w = {.inlet = inlet_new(RING)};
 	pthread_t threads[WRITERS];
-	uint32_t next[WRITERS] = {0};
+	uint32_t next[WRITERS] = {};
 	const void *p;
 	size_t bytes;
 	for (unsigned i = 0; i < WRITERS; i++)

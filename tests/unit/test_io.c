@@ -96,7 +96,7 @@ static void test_io_serves_many_connections(void **state)
 	enum { CLIENTS = 150, BYTES = 3000 };
 	struct server *s = server_new(ECHO);
 	int fds[CLIENTS];
-	size_t sent[CLIENTS] = {0};
+	size_t sent[CLIENTS] = {};
 	for (int i = 0; i < CLIENTS; i++)
 		fds[i] = client_new(s);
 	for (int i = 0; i < CLIENTS; i++)
@@ -114,7 +114,7 @@ static void test_io_serves_many_connections(void **state)
 static void storm(struct server *s, unsigned clients, size_t bytes)
 {
 	int fds[64];
-	size_t sent[64] = {0}, got[64] = {0};
+	size_t sent[64] = {}, got[64] = {};
 	unsigned done = 0;
 	assert_true(clients <= 64);
 	for (unsigned i = 0; i < clients; i++)
@@ -539,7 +539,7 @@ static void test_io_closes_while_data_is_in_flight(void **state)
 	server_start(s);
 	for (unsigned round = 1; round <= ROUNDS; round++) {
 		int fds[CLIENTS];
-		size_t sent[CLIENTS] = {0};
+		size_t sent[CLIENTS] = {};
 		for (int i = 0; i < CLIENTS; i++)
 			fds[i] = client_new(s);
 		for (int k = 0; k < STEPS; k++)

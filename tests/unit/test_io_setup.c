@@ -31,7 +31,7 @@ static void test_io_closed_window_is_no_silence(void **state)
 	assert_int_equal(connect(fd, (struct sockaddr *)&in, len), 0);
 	(void)usleep(30000);
 	assert_int_not_equal(io_silent_ns(fd), 0);
-	struct tcp_info info = {0};
+	struct tcp_info info = {};
 	len = sizeof info;
 	for (unsigned i = 0; i < 1000 && (info.tcpi_backoff == 0 || info.tcpi_unacked > 0); i++) {
 		while (send(fd, bytes, sizeof bytes, MSG_DONTWAIT) > 0)
@@ -206,7 +206,7 @@ static int deny_with_eperm(unsigned call)
 static int give_up_locked_memory(unsigned unused)
 {
 	(void)unused;
-	const struct rlimit none = {0};
+	const struct rlimit none = {};
 	const uid_t nobody = 65534;
 	if (setrlimit(RLIMIT_MEMLOCK, &none) != 0)
 		return -1;

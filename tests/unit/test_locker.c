@@ -16,7 +16,7 @@ static struct heard heard;
 
 static int setup(void **state)
 {
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	world_open(&world, (struct locker_client_options){.client_name = "tester"});
 	return 0;
 }
@@ -385,7 +385,7 @@ static void test_locker_nothing_done_after_a_lost_answer(void **state)
 
 static void test_locker_a_wait_holds_nothing_up(void **state)
 {
-	struct heard waited = {0};
+	struct heard waited = {};
 	struct locker_command k = make(LOCKER_LOCK);
 
 	k.wait_ms = 60000;
@@ -574,7 +574,7 @@ static void block_fn(void *context, const struct locker_reply *reply)
 
 static void test_locker_blocking_inside_a_callback(void **state)
 {
-	struct blocker b = {0};
+	struct blocker b = {};
 	struct locker_command k = make(LOCKER_READ);
 
 	assert_int_equal(locker_submit(world.client, &k, block_fn, &b), LOCKER_OK);
@@ -598,7 +598,7 @@ static void test_locker_free_calls_back(void **state)
 /* Danger: the last callbacks drive the client once more, and the others are lost. */
 static void test_locker_process_inside_a_last_callback(void **state)
 {
-	struct blocker b = {0};
+	struct blocker b = {};
 	struct locker_command k = make(LOCKER_READ);
 
 	assert_int_equal(locker_submit(world.client, &k, block_fn, &b), LOCKER_OK);
@@ -611,7 +611,7 @@ static void test_locker_process_inside_a_last_callback(void **state)
 
 static void test_locker_guard(void **state)
 {
-	struct locker_guard guard = {0};
+	struct locker_guard guard = {};
 
 	assert_false(locker_guard_accept(&guard, 0));
 	assert_true(locker_guard_accept(&guard, 5));

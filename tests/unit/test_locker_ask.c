@@ -54,7 +54,7 @@ static enum locker_outcome ask(struct locker_words more, size_t n, const char *c
 		at[i] = locker_text(words[i]);
 	more.at = at;
 	more.n = n;
-	answered = (struct answered){0};
+	answered = (struct answered){};
 	return locker_ask_async(world.client, &more, answer_fn, NULL);
 }
 
@@ -222,11 +222,10 @@ static void test_locker_ask_nonsense(void **state)
 	const struct locker_bytes no_data = {.bytes = 5};
 	struct locker_answer *answer;
 
-	assert_int_equal(ask((struct locker_words){0}, 0, words), LOCKER_USAGE);
+	assert_int_equal(ask((struct locker_words){}, 0, words), LOCKER_USAGE);
 	assert_int_equal(ask((struct locker_words){.wait_at = 1}, 1, words), LOCKER_USAGE);
 	assert_int_equal(ask((struct locker_words){.wait_ms = -1}, 1, words), LOCKER_USAGE);
-	assert_int_equal(
-		locker_ask(world.client, &(struct locker_words){0}, &answer), LOCKER_USAGE);
+	assert_int_equal(locker_ask(world.client, &(struct locker_words){}, &answer), LOCKER_USAGE);
 	assert_int_equal(answer->outcome, LOCKER_USAGE);
 	assert_int_equal(answer->reply.bytes, 0);
 	locker_answer_free(answer);

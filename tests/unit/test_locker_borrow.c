@@ -21,7 +21,7 @@ static int setup(void **state)
 	struct locker_lock_options options = {
 		.key = locker_text("k"), .ttl_ms = TTL_MS, .extend = true};
 
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 	world.nodes[1].greeting = too_many;
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
 	return 0;

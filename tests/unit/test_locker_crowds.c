@@ -37,7 +37,7 @@ static void ask(struct heard *heard, bool same_node)
 	const struct locker_words words = {
 		.at = keys, .n = 2, .repeat = LOCKER_REPEAT_READ, .same_node = same_node};
 
-	*heard = (struct heard){0};
+	*heard = (struct heard){};
 	assert_int_equal(locker_ask_async(world.client, &words, answer_fn, heard), LOCKER_OK);
 }
 
@@ -151,7 +151,7 @@ static struct fake_command *wait_for_key(struct heard *heard)
 
 static void test_a_long_wait_keeps_its_connection_until_it_ends(void **state)
 {
-	struct heard heard[2] = {0};
+	struct heard heard[2] = {};
 	struct fake_command *waits[] = {wait_for_key(&heard[0]), wait_for_key(&heard[1])};
 
 	pass_seconds(14);
@@ -168,7 +168,7 @@ static void test_a_long_wait_keeps_its_connection_until_it_ends(void **state)
 /* Danger: long after the client has left a node that hangs, its next wait loses seconds there. */
 static void test_waits_leave_a_node_with_the_other_commands(void **state)
 {
-	struct heard heard = {0};
+	struct heard heard = {};
 	const struct locker_command read = {.verb = LOCKER_READ, .key = locker_text("k")};
 	const struct locker_command wait = {
 		.verb = LOCKER_WAITFOR, .key = read.key, .wait_ms = 900};
@@ -301,7 +301,7 @@ static void slow_token_fn(
  * first ones only. */
 static void test_each_observer_of_a_busy_key_has_its_turn(void **state)
 {
-	uint64_t tokens[3] = {0};
+	uint64_t tokens[3] = {};
 	struct locker_observer *observers[3];
 	struct fake_command *watch = NULL;
 

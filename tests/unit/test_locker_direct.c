@@ -45,7 +45,7 @@ static void submit(enum locker_verb verb, const char *key)
 	struct locker_command k = {
 		.verb = verb, .key = locker_text(key), .value = locker_text("v"), .ttl_ms = 1000};
 
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	assert_int_equal(locker_submit(world.client, &k, heard_fn, &heard), LOCKER_OK);
 }
 
@@ -325,7 +325,7 @@ static void test_direct_that_is_silent_loses_no_lock(void **state)
 		.context = &gone};
 
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
 	world_answer(&world, world_expect(&world, 0, "LOCK foo v 3000"), GRANT("7", "3000"));
 	assert_int_equal(world_await(&world, &heard), LOCKER_OK);

@@ -122,7 +122,7 @@ static void client_moves_to_the_node_that_has_answered_first(void **state)
 static void later_answers_of_the_second_node_do_not_blame_it(void **state)
 {
 	struct locker_lock *other = take("other");
-	struct heard of_other = {0};
+	struct heard of_other = {};
 
 	pass(TTL_MS / 3);
 	(void)extend();
@@ -564,7 +564,7 @@ static void begin_to_extend_far_away(int64_t dial_ms)
 		.key = locker_text("k"), .ttl_ms = 900, .extend = true};
 
 	teardown(NULL);
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
 	world.nodes[0].silent = true;
 	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);
@@ -618,7 +618,7 @@ static void dial_that_is_cut_short_names_its_own_time(void **state)
 	world_open(&world, (struct locker_client_options){.call_timeout_ms = 1200});
 	world.nodes[0].silent = true;
 	fake_refuse(&world.nodes[1]);
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	submit(LOCKER_READ, "k");
 	world_settle(&world);
 	pass(600);

@@ -27,7 +27,7 @@ static void make_lock(const char *value)
 
 static int setup(void **state)
 {
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	memset(all_heard, 0, sizeof all_heard);
 	world_open(&world, (struct locker_client_options){.value_prefix = "p-"});
 	make_lock("v");

@@ -17,8 +17,8 @@ static int setup(void **state)
 	struct locker_lock_options options = {
 		.key = locker_text("k"), .value = locker_text("v"), .ttl_ms = 900, .extend = true};
 
-	heard = (struct heard){0};
-	world_open(&world, (struct locker_client_options){0});
+	heard = (struct heard){};
+	world_open(&world, (struct locker_client_options){});
 	return locker_lock_new(world.client, &options, &lock) == LOCKER_OK ? 0 : -1;
 }
 

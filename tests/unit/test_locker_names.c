@@ -29,7 +29,7 @@ static int setup(void **state)
 	char nodes[64];
 
 	names_reset();
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 	(void)snprintf(nodes, sizeof nodes, "slow.example:%d,127.0.0.1:%d", world.nodes[0].port,
 		world.nodes[1].port);
 	replace_client(nodes);
@@ -142,7 +142,7 @@ static void test_names_outlive_their_client(void **state)
 	assert_int_equal(heard.calls, 1);
 	assert_int_equal(heard.reply.outcome, LOCKER_CLOSED);
 	names_answer();
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 }
 
 static void use_one_name(void)
@@ -275,7 +275,7 @@ static void test_names_are_not_replaced_under_a_connection_that_tries_them(void 
 		.key = locker_text("k"),
 		.value = locker_text("v"),
 		.ttl_ms = 9000};
-	struct heard extended = {0};
+	struct heard extended = {};
 
 	names_second_port = world.nodes[1].port;
 	use_one_name();
@@ -298,7 +298,7 @@ static void test_names_are_not_replaced_under_a_connection_that_tries_them(void 
 	assert_int_equal(extended.calls, 0);
 	assert_int_equal(world.nodes[1].n_commands, 2);
 	world_close(&world); /* it calls back */
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 }
 
 static void use_one_name_for_both(void)

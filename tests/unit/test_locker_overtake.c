@@ -53,7 +53,7 @@ static void ask_to_overtake(void)
 
 static int setup(void **state)
 {
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 	for (size_t i = 0; i < LOCKS; i++) {
 		const struct locker_lock_options options = {
 			.key = {.data = &"abcd"[i], .bytes = 1}, .ttl_ms = TTL_MS};

@@ -17,7 +17,7 @@ static struct heard heard;
 
 static int setup(void **state)
 {
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	world_open(&world, (struct locker_client_options){.client_name = "tester"});
 	return 0;
 }

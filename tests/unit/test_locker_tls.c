@@ -54,7 +54,7 @@ static void ask_for_certificates(size_t node)
 
 static int setup(void **state)
 {
-	heard = (struct heard){0};
+	heard = (struct heard){};
 	world_open(&world, (struct locker_client_options){.client_name = "tester"});
 	for (size_t i = 0; i < WORLD_NODES; i++)
 		speak_tls(i, ".");
@@ -191,7 +191,7 @@ static void test_tls_no_certificate_of_the_client(void **state)
 static void test_tls_handshakes_take_turns(void **state)
 {
 	enum { WAITS = 6, STEPS = 4 };
-	struct heard waits[WAITS] = {0}, release = {0};
+	struct heard waits[WAITS] = {}, release = {};
 	struct locker_command command = {
 		.verb = LOCKER_WAITFOR, .key = locker_text("k"), .wait_ms = 5000};
 
@@ -307,7 +307,7 @@ static void test_tls_many_answers_in_one_piece(void **state)
 	enum { COMMANDS = 40 };
 	static char answers[200000];
 	static char value[LOCKER_VALUE_MAX_BYTES + 1];
-	struct heard all[COMMANDS] = {0};
+	struct heard all[COMMANDS] = {};
 	const struct locker_command command = {.verb = LOCKER_READ, .key = locker_text("k")};
 	struct fake_command *first = NULL;
 	size_t used = 0;
@@ -333,7 +333,7 @@ static void test_tls_writes_are_repeated(void **state)
 {
 	enum { COMMANDS = 50 };
 	static char value[LOCKER_VALUE_MAX_BYTES + 1];
-	struct heard all[COMMANDS] = {0};
+	struct heard all[COMMANDS] = {};
 	int little = 4096;
 
 	secure((struct locker_security){.cacert = path("ca.crt")});
@@ -572,9 +572,9 @@ static void test_tls_struct_is_as_before(void **state)
 		const void *reserved[9];
 	};
 
-	_Static_assert(sizeof(struct before) == sizeof(struct locker_security), "size");
-	_Static_assert(offsetof(struct before, password_file) ==
-			       offsetof(struct locker_security, password_file),
+	static_assert(sizeof(struct before) == sizeof(struct locker_security), "size");
+	static_assert(offsetof(struct before, password_file) ==
+			      offsetof(struct locker_security, password_file),
 		"offsets");
 	const struct before old = {.password = "geheim"};
 	struct locker_security now;

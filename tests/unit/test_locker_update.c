@@ -30,7 +30,7 @@ static int setup(void **state)
 		.on_event = event_fn};
 
 	gone = 0;
-	world_open(&world, (struct locker_client_options){0});
+	world_open(&world, (struct locker_client_options){});
 	assert_int_equal(locker_lock_new(world.client, &options, &lock), LOCKER_OK);
 	heard.calls = 0;
 	assert_int_equal(locker_acquire_async(lock, 0, heard_fn, &heard), LOCKER_OK);

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();

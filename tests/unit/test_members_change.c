@@ -483,7 +483,7 @@ static void test_members_errors_of_setnodes(void **state)
 {
 	(void)state;
 	char why[MEMBERS_ERROR_MAX_BYTES];
-	struct members_target t = {0};
+	struct members_target t = {};
 	world(3, 0, 3);
 	assert_int_equal(set_nodes(1, "", NULL, why), -EINVAL);
 	assert_string_equal(why, "ERR no master is named: a cluster needs at least one");
@@ -501,7 +501,7 @@ static void test_members_errors_of_setnodes(void **state)
 	t = (struct members_target){.n_masters = 1, .has_replicas = true, .n_replicas = 17};
 	assert_int_equal(members_set(w.m[1], w.now_ns, &t, why, sizeof why), -EINVAL);
 	assert_string_equal(why, "ERR at most 16 replicas can be named, not 17");
-	w.disk[4] = (struct members_register){0};
+	w.disk[4] = (struct members_register){};
 	boot(4, false);
 	assert_int_equal(set_nodes(4, "\4", NULL, why), -EINVAL);
 	assert_string_equal(why, "ERR this node knows no configuration yet");

@@ -14,7 +14,7 @@
 #include "largest_membership.h"
 
 /* In place of the weak one of src/base, so that expect_assert_failure() sees a failed CHECK. */
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -340,7 +340,7 @@ static void test_membership_survives_the_wire(void **state)
 	assert_survives(&m);
 	m = largest_membership(EPOCH_MAX);
 	assert_survives(&m);
-	m = (struct membership){0};
+	m = (struct membership){};
 	assert_survives(&m);
 	m = first;
 	m.n_masters = 1;

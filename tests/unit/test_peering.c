@@ -441,7 +441,7 @@ static void a_failed_dial_beside_a_good_one_moves_no_node(void **state)
  */
 static uint64_t tell(uint8_t id)
 {
-	struct hello h = hello_of(id), got = {0};
+	struct hello h = hello_of(id), got = {};
 	target_of(w.peering, 3)->dials[0].next_at = 0;
 	struct other o = accept_one();
 	assert_true(greet(&o, &h, &got));
@@ -470,7 +470,7 @@ static void only_the_member_that_is_behind_is_told_the_configuration(void **stat
 /* Node 1 is dialled, and @id answers. True if the hello has asked for a link. */
 static bool is_asked_for_a_link(uint8_t id)
 {
-	struct hello h = hello_of(id), got = {0};
+	struct hello h = hello_of(id), got = {};
 	struct other o = accept_one();
 	uint8_t byte = 0;
 	assert_true(greet(&o, &h, &got));
@@ -579,7 +579,7 @@ static void absent_master_is_dialled_once_in_an_attempt_time(void **state)
 {
 	const uint32_t attempt_ms[] = {20, 250, 1000, 60000}, pause_ms[] = {100, 250, 1000, 2000};
 	for (size_t i = 0; i < sizeof attempt_ms / sizeof *attempt_ms; i++) {
-		struct dial d = {0};
+		struct dial d = {};
 		w.self.config.attempt_ms = attempt_ms[i];
 		for (unsigned failures = 0; failures < 10; failures++)
 			target_dial_later(w.peering, &d);

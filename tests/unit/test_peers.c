@@ -18,7 +18,7 @@ static void expect_link_event(struct engine *e, unsigned at, bool up)
 
 static void expect_dropped(struct raw *r)
 {
-	struct mail_link down = {0};
+	struct mail_link down = {};
 	node_loops(r->n, 2);
 	assert_true(r->end->closed);
 	expect_link_event(engine_of(r->n, 0), engine_of(r->n, 0)->seen_n - 1, false);
@@ -115,7 +115,7 @@ static void test_peers_drop_what_may_be_too_old(void **state)
 	assert_int_equal(e->msgs, taken);
 	assert_int_equal(e->hlc, 77);
 	assert_int_equal(info_of(&n, 0, RAW_ID).state, NODE_RESYNC);
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	world_ns += 100 * MS;
 	node_loops(&n, 1);
 	while (raw_receive(&r, &h))
@@ -230,7 +230,7 @@ static void test_peers_beat_when_quiet_and_drop_the_silent(void **state)
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 1);
 	raw_connect(&r, &n, 0, 1);
 	assert_true(raw_receive(&r, &h)); /* at once, for a fresh echo */
@@ -298,7 +298,7 @@ static void test_peers_tell_of_the_first_frame(void **state)
 {
 	struct node n;
 	struct raw peer;
-	struct mail_link heard = {0};
+	struct mail_link heard = {};
 	node_init(&n, 1, 1);
 	raw_connect(&peer, &n, 0, 1);
 	node_loops(&n, 1);
@@ -317,7 +317,7 @@ static void test_peers_tell_of_the_first_frame(void **state)
 static void test_peers_refuse_a_link_of_another_thread(void **state)
 {
 	struct node n;
-	struct mail_link down = {0};
+	struct mail_link down = {};
 	node_init(&n, 1, 2);
 	int fd = new_stream();
 	struct mail_adopt a = {.fd = fd,
@@ -383,7 +383,7 @@ static void test_peers_use_the_link_of_their_index(void **state)
 {
 	struct node n;
 	struct raw zero, one;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 3);
 	raw_connect(&zero, &n, 0, 2);
 	/* Shard 2 shares link 0, shard 1 waits for link 1. */
@@ -435,7 +435,7 @@ static void test_peers_mail_for_a_dead_incarnation_is_dropped(void **state)
 	thread_loop(&n.thread[1]);
 	int fd = new_stream();
 	struct raw next = {.n = &n, .end = &ends[fd], .h = r.h};
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	adopt(&n, fd, RAW_ID, RAW_INC + 1, 0, 1);
 	node_loops(&n, 3);
 	while (raw_receive(&next, &h))
@@ -448,7 +448,7 @@ static void test_peers_count_time_in_a_mailbox_as_age(void **state)
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 2);
 	raw_connect(&r, &n, 0, 1);
 	while (raw_receive(&r, &h))

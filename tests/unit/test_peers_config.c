@@ -123,7 +123,7 @@ static void test_peers_config_mail_between_shards_of_two_epochs(void **state)
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 2);
 	raw_connect(&r, &n, 0, 1);
 	while (raw_receive(&r, &h))
@@ -161,7 +161,7 @@ static void test_peers_config_mail_made_in_another_epoch_is_dropped(void **state
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 2);
 	raw_connect(&r, &n, 0, 1);
 	/* Shard 1 is ahead and so is the peer; the link's thread is not yet. */
@@ -186,7 +186,7 @@ static void test_peers_config_change_in_mid_loop(void **state)
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	uint64_t done = 0;
 	node_init(&n, 1, 1);
 	struct engine *e = engine_of(&n, 0);
@@ -235,7 +235,7 @@ static void test_peers_config_sends_in_the_new_epoch_at_once(void **state)
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 4, 1);
 	raw_connect(&r, &n, 0, 1);
 	while (raw_receive(&r, &h))
@@ -414,7 +414,7 @@ static void test_peers_config_tell_what_a_replica_is(void **state)
 {
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 1);
 	raw_connect(&r, &n, 0, 1);
 	assert_int_equal(info_of(&n, 0, 3).since_ns, UINT64_MAX);

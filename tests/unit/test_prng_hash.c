@@ -46,7 +46,7 @@ static void test_prng_below_stays_below_and_reaches_all(void **state)
 	(void)state;
 	struct prng r;
 	prng_seed(&r, 7);
-	unsigned seen[10] = {0};
+	unsigned seen[10] = {};
 	for (int i = 0; i < 10000; i++) {
 		uint64_t v = prng_below(&r, 10);
 		assert_true(v < 10);
@@ -76,7 +76,7 @@ static void test_hash_slot_is_as_clients_know_it(void **state)
 static void test_hash_depends_on_every_byte(void **state)
 {
 	(void)state;
-	uint8_t key[300] = {0};
+	uint8_t key[300] = {};
 	uint64_t before = hash_bytes(bytes_of(key, sizeof key));
 	for (size_t i = 0; i < sizeof key; i++) {
 		key[i] = 1;

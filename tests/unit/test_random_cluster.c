@@ -101,7 +101,7 @@ struct world {
 
 static uint64_t total_granted, total_answered;
 
-static _Noreturn void violation(const struct world *w, const char *what, uint64_t a, uint64_t b)
+[[noreturn]] static void violation(const struct world *w, const char *what, uint64_t a, uint64_t b)
 {
 	(void)fprintf(stderr, "seed %llu, %u masters, at %llu us: %s (%llu, %llu)\n",
 		(unsigned long long)w->seed, w->n, (unsigned long long)(w->now_ns / 1000), what,
@@ -168,7 +168,7 @@ static struct ballot held_by_majority(const struct world *w, const struct ballot
 		if (same >= w->n / 2 + 1)
 			return held[id];
 	}
-	return (struct ballot){0};
+	return (struct ballot){};
 }
 
 static void judge(struct world *w)
@@ -178,12 +178,12 @@ static void judge(struct world *w)
 			judge_belief(w, &w->client[i]);
 	for (unsigned i = 0; i < KEYS; i++) {
 		const struct key *k = &w->key[i];
-		struct ballot held[NODES + 1] = {0};
+		struct ballot held[NODES + 1] = {};
 		for (unsigned id = 1; id <= w->n; id++) {
 			const struct lease *l = w->node[id].up ? live_at(&w->node[id], k) : NULL;
 			/* A master in doubt does not hold what it names. */
 			bool holds = l != NULL && lease_is_live(l);
-			held[id] = holds ? lease_uid(l) : (struct ballot){0};
+			held[id] = holds ? lease_uid(l) : (struct ballot){};
 		}
 		struct ballot most = held_by_majority(w, held);
 		for (unsigned r = 0; most.n != 0 && r < k->n_released; r++)
@@ -412,7 +412,7 @@ static void start_op(struct world *w, struct client *c)
 	c->r.key = bytes_str(k->name);
 	c->r.hash = hash_bytes(c->r.key);
 	c->r.value = bytes_str(c->value);
-	c->r.new_value = c->kind == OP_UPDATE ? bytes_str(c->new_value) : (struct bytes){0};
+	c->r.new_value = c->kind == OP_UPDATE ? bytes_str(c->new_value) : (struct bytes){};
 	c->r.client = bytes_str("c");
 	c->r.asked_fast_ns = n->time.fast_ns;
 	c->deadline_ns = n->time.fast_ns + (OP_MS + c->r.wait_ms) * NS_PER_MS;

@@ -84,7 +84,7 @@ static void assert_no_second_holder(struct fixture *f, struct story *s)
 
 static void doubt_of_another_master_cancels_the_note(void **state)
 {
-	struct story s = {0};
+	struct story s = {};
 	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
 	(void)adopt_and_note_abort(f, &s);
 	assert_no_second_holder(f, &s);
@@ -93,7 +93,7 @@ static void doubt_of_another_master_cancels_the_note(void **state)
 /* A coordinator that has forgotten the attempt answers a QUERY so. */
 static void confirm_cancels_the_note(void **state)
 {
-	struct story s = {0};
+	struct story s = {};
 	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
 	struct ballot uid = adopt_and_note_abort(f, &s);
 	fixture_msg(f, OUTSIDER, 1,

@@ -14,7 +14,7 @@
 
 enum { LEASE_MS = 60000, OUTSIDER = 4, MANY_KEYS = 4 * EFFECTS_MAX };
 
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	fail_msg("%s:%d: %s", file, line, condition);
 	abort();

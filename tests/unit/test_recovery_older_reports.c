@@ -35,11 +35,11 @@ static bool leave_values_out(struct fixture *f, uint8_t from, uint8_t to, const 
 	struct sync_entry entry;
 	for (struct bytes rest = m->value; sync_entry_decode(&rest, &entry) == 0;) {
 		if ((older->nodes >> from & 1) && !(entry.flags & SYNC_WRITTEN))
-			entry.value = entry.name = (struct bytes){0};
+			entry.value = entry.name = (struct bytes){};
 		assert_int_equal(sync_entry_encode(&body, &entry), 0);
 	}
 	r->msg = *m;
-	r->msg.key = (struct bytes){0};
+	r->msg.key = (struct bytes){};
 	r->msg.value = bytes_of(r->body, body.len);
 	r->waits = true;
 	older->rewritten++;

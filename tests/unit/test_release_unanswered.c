@@ -174,7 +174,7 @@ static void test_double_of_a_refused_release_does_not_land_after_unknown(void **
 {
 	(void)state;
 	struct fixture *f = fixture_new(3, NULL);
-	struct msg noted[2] = {0};
+	struct msg noted[2] = {};
 	fixture_lock_ok(f, 1, "a", "x", 30000);
 	f->lose = note_for_third;
 	f->lose_arg = noted;
@@ -357,7 +357,7 @@ static bool keep_release_and_lose_answer(
 static void test_doubled_release_is_answered_alike_during_a_repair(void **state)
 {
 	(void)state;
-	struct msg twin = {0};
+	struct msg twin = {};
 	struct fixture *f = fixture_new(3, NULL);
 	fixture_lock_missed_by(f, 1, 3, "a", "x", 60000);
 	fixture_delay(f, 3, 2, MSG_RELEASE);

@@ -329,7 +329,7 @@ static bool forge_answer(struct fixture *f, uint8_t from, uint8_t to, const stru
 static void verification_believes_no_lease_beyond_the_longest(void **state)
 {
 	(void)state;
-	struct msg forged = {0};
+	struct msg forged = {};
 	struct fixture *f = fixture_new(3, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
 	f->lose = forge_answer;

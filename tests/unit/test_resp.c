@@ -369,7 +369,7 @@ static void test_resp_decimal_writes_every_length(void **state)
 		uint64_t some[] = {power - 1, power, power + 7, UINT64_MAX / power};
 		for (unsigned i = 0; i < 4; i++) {
 			char expected[24];
-			uint8_t got[24] = {0};
+			uint8_t got[24] = {};
 			int n = snprintf(
 				expected, sizeof expected, "%llu", (unsigned long long)some[i]);
 			assert_int_equal(decimal_write(got, some[i]) - got, n);

@@ -48,7 +48,7 @@ static void test_sha256_pieces_make_no_difference(void **state)
 static void test_sha256_every_byte_counts_in_a_comparison(void **state)
 {
 	(void)state;
-	uint8_t a[SHA256_BYTES] = {0}, b[SHA256_BYTES] = {0};
+	uint8_t a[SHA256_BYTES] = {}, b[SHA256_BYTES] = {};
 	assert_true(same_bytes(a, b, sizeof a));
 	for (unsigned i = 0; i < 8 * sizeof a; i++) {
 		b[i / 8] = (uint8_t)(1 << i % 8);

@@ -19,7 +19,7 @@ static void test_shard_passes_control_mail_to_the_engine(void **state)
 	(void)state;
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 1);
 	raw_connect(&r, &n, 0, 1);
 	struct engine *e = engine_of(&n, 0);
@@ -178,7 +178,7 @@ static void test_shard_closes_frames_begun_after_work(void **state)
 	(void)state;
 	struct node n;
 	struct raw r;
-	struct frame_header h = {0};
+	struct frame_header h = {};
 	node_init(&n, 1, 1);
 	raw_connect(&r, &n, 0, 1);
 	engine_of(&n, 0)->chatty = true;

@@ -85,7 +85,7 @@ static void test_state_file_what_was_not_said_is_not_compared(void **state)
 {
 	(void)state;
 	struct state want = sample, s = sample;
-	want.reg = (struct members_register){0};
+	want.reg = (struct members_register){};
 	assert_agrees(&want, &s);
 	want.reg.committed.slots = 65;
 	assert_int_equal(state_check(&want, &s, "F", why, sizeof why), -EINVAL);
@@ -94,7 +94,7 @@ static void test_state_file_what_was_not_said_is_not_compared(void **state)
 	s.reg.committed.slots = 65;
 	assert_differs(&s, "--slots 65, this start has 64");
 	s = sample;
-	s.reg = (struct members_register){0};
+	s.reg = (struct members_register){};
 	assert_agrees(&sample, &s);
 	s = sample;
 	s.reg.promised = (struct change_ballot){5, 1};

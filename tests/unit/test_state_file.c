@@ -185,8 +185,8 @@ static void test_state_file_votes_round_trip(void **state)
 	assert_int_equal(membership_add(&s.reg.accepted, ROLE_REPLICA, 3, "c:3"), 0);
 	assert_round_trip(&s);
 	s.reg.committed = s.reg.accepted;
-	s.reg.accepted = (struct membership){0};
-	s.reg.promised = s.reg.accepted_at = (struct change_ballot){0};
+	s.reg.accepted = (struct membership){};
+	s.reg.promised = s.reg.accepted_at = (struct change_ballot){};
 	assert_round_trip(&s);
 }
 

@@ -38,7 +38,7 @@ static void holder_writes_and_releases_beside_strangers(void **state)
 	static const unsigned ways_ms[] = {1, 2, 5, 20, 40, 80};
 	for (unsigned i = 0; i < sizeof ways_ms / sizeof ways_ms[0]; i++) {
 		struct fixture *f = held_at_3(ways_ms[i]);
-		uint64_t strangers[MASTERS] = {0};
+		uint64_t strangers[MASTERS] = {};
 		for (unsigned n = 0; n < 12; n++) {
 			uint64_t write = fixture_update(f, 1 + n % MASTERS, "k", "held", "held");
 			assert_int_equal(beside_strangers(f, strangers, write), OUT_OK);

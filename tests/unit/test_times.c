@@ -4,7 +4,7 @@
 static void test_times_buckets(void **state)
 {
 	(void)state;
-	struct times t = {0};
+	struct times t = {};
 	const uint64_t ns[] = {0, 1, 2, 3, 4, 1023, 1024, UINT64_MAX};
 	const unsigned bucket[] = {0, 0, 1, 1, 2, 9, 10, TIME_BUCKETS - 1};
 	for (size_t i = 0; i < sizeof ns / sizeof ns[0]; i++) {

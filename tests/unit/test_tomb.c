@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	mock_assert(0, condition, file, line);
 	abort();
@@ -244,7 +244,7 @@ static void run_model(uint64_t seed, uint32_t per_slot)
 	void *mem = tombs_new(&t, per_slot, 0);
 	static struct grave graves[KEYS];
 	memset(graves, 0, sizeof graves);
-	uint64_t said[KEYS] = {0}, largest[SLOTS] = {0};
+	uint64_t said[KEYS] = {}, largest[SLOTS] = {};
 	struct prng r;
 	prng_seed(&r, seed);
 	uint64_t now = 0;

@@ -142,7 +142,7 @@ static bool count_types(struct fixture *f, uint8_t from, uint8_t to, const struc
 static void early_question_is_only_about_an_abort(void **state)
 {
 	(void)state;
-	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	unsigned sent[MSG_TYPE_MAX + 1] = {};
 	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
 	fixture_lose(f, FAR, 0, MSG_CONFIRM);
 	fixture_lock_ok(f, FAR, "k", "holder", TTL_MS);
@@ -160,7 +160,7 @@ static void early_question_is_only_about_an_abort(void **state)
 static void refusals_teach_the_round_trip(void **state)
 {
 	(void)state;
-	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	unsigned sent[MSG_TYPE_MAX + 1] = {};
 	struct fixture *f = fixture_new_masters(NODES, MASTERS, fixture_one_slot);
 	fixture_lock_ok(f, 1, "k", "holder", TTL_MS);
 	for (unsigned id = 1; id <= MASTERS; id++)
@@ -242,7 +242,7 @@ static void waiters_outlast_a_short_loss_of_the_majority(void **state)
 static void refusal_without_a_majority_teaches_nothing(void **state)
 {
 	(void)state;
-	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	unsigned sent[MSG_TYPE_MAX + 1] = {};
 	struct fixture *f = fixture_new(2, fixture_one_slot);
 	f->way_ms[1][2] = f->way_ms[2][1] = 75;
 	for (char key[] = "a"; key[0] <= 'p'; key[0]++) {

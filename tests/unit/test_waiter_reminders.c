@@ -100,7 +100,7 @@ static void many_waiters_remind_more_seldom(void **state)
 {
 	(void)state;
 	enum { KEYS = 900, SECONDS = 8 };
-	unsigned sent[MSG_TYPE_MAX + 1] = {0};
+	unsigned sent[MSG_TYPE_MAX + 1] = {};
 	struct fixture *f = fixture_new_masters(NODES, MASTERS, NULL);
 	for (unsigned i = 0; i < KEYS; i++) {
 		char key[16];

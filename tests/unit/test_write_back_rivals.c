@@ -48,7 +48,7 @@ static void extensions_take_turns(void **state)
 	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
 	scatter_versions(f);
 	fixture_move_apart(f, WAY_MS);
-	uint64_t tags[CLIENTS] = {0};
+	uint64_t tags[CLIENTS] = {};
 	for (unsigned ms = 0; ms < 4000; ms++) {
 		for (unsigned i = 0; i < CLIENTS && i * WAY_MS / 4 <= ms; i++) {
 			if (tags[i] != 0 && fixture_result(f, tags[i]) == NULL)

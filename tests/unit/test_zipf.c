@@ -25,7 +25,7 @@ static void check_shares(uint64_t n, double theta)
 {
 	struct prng r;
 	struct zipf z;
-	unsigned seen[RANKS] = {0};
+	unsigned seen[RANKS] = {};
 	double sum = 0;
 
 	prng_seed(&r, 1);

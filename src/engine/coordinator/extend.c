@@ -148,7 +148,7 @@ static unsigned of_one_version(const struct engine *e, const struct op *op)
 /* Only @same decides: accepted copies of one instance and one version. */
 void extend_answered(struct engine *e, struct op *op)
 {
-	struct ballot uid = {0};
+	struct ballot uid = {};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
 	if (op->compares && acks >= e->masters.blocking) {
 		op->compares = false; /* so many are a lock, or enough for a repair */
@@ -180,7 +180,7 @@ void extend_answered(struct engine *e, struct op *op)
 
 void extend_timeout(struct engine *e, struct op *op)
 {
-	struct ballot uid = {0};
+	struct ballot uid = {};
 	unsigned acks = round_best_uid(e, op, VERDICT_ACK, &uid);
 	bool in_time = round_in_window(e, op) && e->now.fast_ns < op->deadline_ns;
 	if (is_half_written(e, op, uid, acks)) {

@@ -134,7 +134,7 @@ static void ask_again(struct engine *e, const struct op *op)
 			mask |= (uint16_t)(1u << i);
 	if (mask == 0)
 		return;
-	struct msg m = {0};
+	struct msg m = {};
 	trylock(e, op, &m);
 	m.flags |= MSG_GRANTED;
 	op_tell(e, op, &m, mask);
@@ -216,7 +216,7 @@ static void grant(struct engine *e, struct op *op, unsigned votes)
 		send_confirm(e, op);
 	if (op->kind == OP_LAG) {
 		attempt_ends(e, op);
-		release_send(e, op, op->uid, (struct version){0}, 0);
+		release_send(e, op, op->uid, (struct version){}, 0);
 		return;
 	}
 	e->stats.granted++;
@@ -397,7 +397,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 		aborted_remember(e, op->uid.n, op->ttl_ms);
 	} else {
 		withdraw(e, op);
-		op->prev = (struct ballot){0};
+		op->prev = (struct ballot){};
 	}
 	/* The clock has learnt, or the rivals withdraw and pause: nothing to wait for. */
 	if ((f->stale || (keeps_seat && rivals)) && (op->attempts < 8 || leads)) {
@@ -440,7 +440,7 @@ static bool is_too_short(const struct engine *e, const struct op *op)
 static void go_behind(struct engine *e, struct op *op)
 {
 	withdraw(e, op);
-	op->prev = (struct ballot){0};
+	op->prev = (struct ballot){};
 	if (op->q_next == 0) {
 		op->place = ballot_next(e);
 		lock_park(e, op, POLL_MS * NS_PER_MS);
@@ -485,7 +485,7 @@ static void failed(struct engine *e, struct op *op)
 		       (f.in_the_way && believes);
 	if (f.limit >= e->masters.blocking || settled || is_last_attempt(e, op)) {
 		withdraw(e, op);
-		op->prev = (struct ballot){0};
+		op->prev = (struct ballot){};
 		if (f.limit >= e->masters.blocking)
 			give_up(e, op, OUT_LIMIT);
 		else if (settled)
@@ -592,7 +592,7 @@ static void attempt_timer(struct engine *e, struct op *op)
 		failed(e, op);
 		return;
 	}
-	struct msg m = {0};
+	struct msg m = {};
 	trylock(e, op, &m);
 	op->repeated = true;
 	round_repeat(e, op, &m);

@@ -179,7 +179,7 @@ static void finish_update(struct engine *e, struct op *op)
 /* No more answers are waited for. */
 static void undecided(struct engine *e, struct op *op)
 {
-	struct ballot uid = {0};
+	struct ballot uid = {};
 	if (round_best_uid(e, op, VERDICT_LIVE, &uid) >= e->masters.majority)
 		finish_update(e, op);
 	else if (informative(e, op) >= e->masters.majority)

@@ -188,8 +188,7 @@ static void release_by_detour(struct engine *e, const struct op *op, uint16_t ma
 	}
 }
 
-__attribute__((cold)) static void detour_at_once(
-	struct engine *e, const struct op *op, uint16_t mask)
+[[gnu::cold]] static void detour_at_once(struct engine *e, const struct op *op, uint16_t mask)
 {
 	release_by_detour(e, op, unacknowledged(e, op, mask));
 }

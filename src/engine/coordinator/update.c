@@ -5,7 +5,7 @@
 enum { TRIAL_RTTS = 6 }; /* in an attempt-time: a release may need four in 3/4 of it */
 
 /* Another master may have had room for the write, or may find some for a late copy of it. */
-__attribute__((cold)) static void lacked_room(struct engine *e, struct op *op)
+[[gnu::cold]] static void lacked_room(struct engine *e, struct op *op)
 {
 	op_reply(e, op, OUT_UNKNOWN)->limit = "bytes for the --max-memory of a master";
 	op_free(e, op);
@@ -355,7 +355,7 @@ static void absent(struct engine *e, struct op *op)
  * write that was decided would be seen in that half. */
 static bool finish_release(struct engine *e, struct op *op)
 {
-	struct ballot uid = {0};
+	struct ballot uid = {};
 	unsigned same, left = round_best_uid(e, op, VERDICT_PROMISE, &uid);
 	if (op->state != OPS_PREPARE || op->trial || op->goal != GOAL_RELEASE ||
 		left < e->masters.blocking ||
@@ -490,7 +490,7 @@ static unsigned patience_for_promises(const struct engine *e, const struct op *o
 
 void prepare_answered(struct engine *e, struct op *op)
 {
-	struct ballot uid = {0};
+	struct ballot uid = {};
 	unsigned promises = round_best_uid(e, op, VERDICT_PROMISE, &uid);
 	if (promises + round_outstanding(op) < e->masters.majority) {
 		round_lost(e, op);
@@ -575,7 +575,7 @@ void accept_answered(struct engine *e, struct op *op)
 
 void prepare_timeout(struct engine *e, struct op *op)
 {
-	struct ballot uid = {0};
+	struct ballot uid = {};
 	bool in_time = round_in_window(e, op) && e->now.fast_ns < op->deadline_ns;
 	if (!in_time)
 		goal_failed(e, op, OUT_UNKNOWN);

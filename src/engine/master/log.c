@@ -100,7 +100,7 @@ static void answer(struct engine *e, uint32_t ref)
 static void forget(struct engine *e, uint32_t ref)
 {
 	wheel_remove(&e->logs.wheel, ref);
-	*follower_at(e, ref) = (struct follower){0};
+	*follower_at(e, ref) = (struct follower){};
 	e->logs.n_followers--;
 }
 

@@ -60,8 +60,7 @@ static bool is_doubt_up_to(const struct lease *l, uint64_t n)
  * release has taken effect. The answer to a doubled RELEASE may come first, and has to say the
  * same.
  */
-__attribute__((cold)) static void answer_alike(
-	struct engine *e, const struct msg *m, struct msg *reply)
+[[gnu::cold]] static void answer_alike(struct engine *e, const struct msg *m, struct msg *reply)
 {
 	uint64_t name = hash_mix(m->b.n, m->b.cid + m->b.seq);
 	if (reply->flags & MSG_WAS_LIVE)
@@ -544,7 +543,7 @@ static bool is_earlier(const struct engine *e, uint64_t hash, const struct lease
 
 /* A majority that has granted a lock has let go of every earlier one. A copy of such a one here, or
  * a doubt, would only keep this master from the lock that is held. MSG_FRESH proves a grant. */
-__attribute__((cold)) static void confirm_unknown(
+[[gnu::cold]] static void confirm_unknown(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m)
 {
 	const struct lease *l = ref == 0 ? NULL : lease_at(e, ref);

@@ -1,6 +1,5 @@
 #include "engine/memory/arena.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -43,8 +42,8 @@ enum {
 	WASTE_MIN_UNITS = (2 << 20) / ARENA_UNIT, /* less is not worth a cut or a sweep */
 	SWEEP_STEPS_PER_UNIT = 4,                 /* of the block that is asked for */
 };
-_Static_assert(COARSE_FIRST + 2 * 4 == ARENA_CLASSES, "classes fill the table");
-_Static_assert(FINE_MAX << 3 == MIDDLE_MAX && MIDDLE_MAX << 2 == ARENA_BLOCK_MAX, "doublings");
+static_assert(COARSE_FIRST + 2 * 4 == ARENA_CLASSES, "classes fill the table");
+static_assert(FINE_MAX << 3 == MIDDLE_MAX && MIDDLE_MAX << 2 == ARENA_BLOCK_MAX, "doublings");
 
 struct size_class {
 	uint32_t index;
@@ -138,7 +137,7 @@ static void push_rest(struct arena *a, uint32_t ref, uint32_t units)
 }
 
 /* From the smallest free block that is large enough. */
-__attribute__((cold, noinline)) static uint32_t cut(struct arena *a, struct size_class c)
+[[gnu::cold, gnu::noinline]] static uint32_t cut(struct arena *a, struct size_class c)
 {
 	uint32_t from = c.index;
 	while (from < ARENA_CLASSES && a->free[from] == 0)
@@ -242,7 +241,7 @@ static bool may_sweep(const struct arena *a)
 
 /* From what other classes have freed. Else each class would keep the most that it has ever had.
  * A sweep begins before the largest blocks run out: they serve the callers while it marks. */
-__attribute__((cold, noinline)) static uint32_t reuse(struct arena *a, struct size_class c)
+[[gnu::cold, gnu::noinline]] static uint32_t reuse(struct arena *a, struct size_class c)
 {
 	struct arena_sweep *s = &a->sweep;
 	sweep_on(a, SWEEP_STEPS_PER_UNIT * c.units);

@@ -43,7 +43,7 @@ struct arena {
 void arena_init(struct arena *a, void *mem, size_t bytes);
 
 /* A block of at least @bytes (1..ARENA_BLOCK_MAX); 0 when no free one is large enough. */
-uint32_t arena_alloc(struct arena *a, size_t bytes);
+[[nodiscard]] uint32_t arena_alloc(struct arena *a, size_t bytes);
 /* @bytes as given to arena_alloc, or any size of the same class. */
 void arena_free(struct arena *a, uint32_t ref, size_t bytes);
 

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct budget {
@@ -27,12 +26,12 @@ struct budgets {
 };
 
 /* Reserve up to @used in all. False: there is not enough left. */
-bool budget_reserve(struct budget_part *p, uint64_t used);
+[[nodiscard]] bool budget_reserve(struct budget_part *p, uint64_t used);
 /* Give back most of what is reserved beyond @used. If more is used than reserved, take what there
  * is for it: the other parts then give back what they have ahead. */
 void budget_trim(struct budget_part *p, uint64_t used);
 
-static inline bool budget_fits(struct budget_part *p, uint64_t used)
+[[nodiscard]] static inline bool budget_fits(struct budget_part *p, uint64_t used)
 {
 	return used <= p->mine || budget_reserve(p, used);
 }

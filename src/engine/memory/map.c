@@ -18,10 +18,10 @@ enum {
 	SPARE_DEPTH = 2,
 	DEPTH_LIMIT = 32, /* the bits above the home group's */
 };
-_Static_assert(MAP_SEGMENT_SLOTS <= UINT8_MAX, "a byte counts the entries of a segment");
-_Static_assert((MAP_ENTRIES_MAX / WORST_FILL + SPARE_SEGMENTS + UINT64_C(2) * SLOTS_MAX) *
-			       MAP_SEGMENT_GROUPS <=
-		       UINT32_MAX,
+static_assert(MAP_SEGMENT_SLOTS <= UINT8_MAX, "a byte counts the entries of a segment");
+static_assert((MAP_ENTRIES_MAX / WORST_FILL + SPARE_SEGMENTS + UINT64_C(2) * SLOTS_MAX) *
+			      MAP_SEGMENT_GROUPS <=
+		      UINT32_MAX,
 	"32 bits number the groups");
 
 struct layout {
@@ -139,7 +139,7 @@ struct place {
 };
 
 /* @leaves: the groups between its home and the entry count it no longer. */
-static inline __attribute__((always_inline)) struct place walk_to(
+[[gnu::always_inline]] static inline struct place walk_to(
 	const struct map *m, uint32_t segment, struct entry entry, bool leaves)
 {
 	for (unsigned index = map_home_index(entry.hash);;) {
@@ -171,7 +171,7 @@ void map_remove(struct map *m, uint64_t hash, uint32_t value)
 }
 
 /* A new entry may have taken a slot before older ones of its hash. */
-__attribute__((noinline)) static void move_behind_equals(
+[[gnu::noinline]] static void move_behind_equals(
 	struct map *m, uint64_t hash, struct map_slot *slot)
 {
 	struct map_slot last = *slot, *next;
@@ -245,7 +245,7 @@ size_t map_doubling_bytes(const struct map *m, uint64_t hash)
 	return m->seg_depth[map_segment(m, hash)] == m->depth ? map_directory_bytes(m) : 0;
 }
 
-__attribute__((noinline)) bool map_split(struct map *m, uint64_t hash)
+[[gnu::noinline]] bool map_split(struct map *m, uint64_t hash)
 {
 	uint32_t low = map_segment(m, hash);
 	uint8_t depth = m->seg_depth[low];
@@ -327,7 +327,7 @@ uint64_t map_scan(const struct map *m, uint64_t cursor,
 static void validate_segment(const struct map *m, uint32_t segment, uint64_t prefix)
 {
 	unsigned depth = m->seg_depth[segment], count = 0;
-	uint8_t passed[MAP_SEGMENT_GROUPS] = {0};
+	uint8_t passed[MAP_SEGMENT_GROUPS] = {};
 	for (unsigned index = 0; index < MAP_SEGMENT_GROUPS; index++) {
 		struct map_group *g = map_group_at(m, segment, index);
 		for (unsigned mask = map_taken_slots(g); mask != 0; mask &= mask - 1) {

@@ -10,7 +10,6 @@
  * No malloc: everything lives in the range given at init. Owner: the shard thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -112,7 +111,7 @@ struct map_slot *map_next(const struct map *m, uint64_t hash, const struct map_s
 struct map_slot *map_slot_of(const struct map *m, uint64_t hash, uint32_t value);
 
 /* Insert a value that is not in the map. 0, or -ENOSPC with no entry changed. */
-int map_insert(struct map *m, uint64_t hash, uint32_t value);
+[[nodiscard]] int map_insert(struct map *m, uint64_t hash, uint32_t value);
 /* Aborts if the entry is not there. */
 void map_remove(struct map *m, uint64_t hash, uint32_t value);
 
@@ -128,9 +127,9 @@ uint64_t map_scan(const struct map *m, uint64_t cursor,
 enum { MAP_GROWTH_BYTES = MAP_SEGMENT_GROUPS * sizeof(struct map_group) + 2 };
 size_t map_doubling_bytes(const struct map *m, uint64_t hash);
 /* False: the segment of @hash is due to split, and nothing has changed. */
-bool map_insert_without_split(struct map *m, uint64_t hash, uint32_t value);
+[[nodiscard]] bool map_insert_without_split(struct map *m, uint64_t hash, uint32_t value);
 /* Split the segment of @hash in two by the next bit of the hash. False: that is not possible. */
-bool map_split(struct map *m, uint64_t hash);
+[[nodiscard]] bool map_split(struct map *m, uint64_t hash);
 
 static inline size_t map_directory_bytes(const struct map *m)
 {

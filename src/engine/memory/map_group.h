@@ -21,7 +21,7 @@ struct map_slot {
 };
 
 struct map_head {
-	_Alignas(16) uint8_t tags[MAP_GROUP_SLOTS]; /* 0: the slot is empty */
+	alignas(16) uint8_t tags[MAP_GROUP_SLOTS]; /* 0: the slot is empty */
 	uint16_t passed;      /* entries that found this group full, and lie in a later one */
 	uint16_t passed_bits; /* map_passed_bit() of each one since there was none */
 };
@@ -31,7 +31,7 @@ struct map_group {
 	struct map_slot slots[MAP_GROUP_SLOTS];
 };
 
-_Static_assert(sizeof(struct map_group) == 64, "one cache line");
+static_assert(sizeof(struct map_group) == 64, "one cache line");
 
 static inline uint8_t map_tag(uint64_t hash)
 {

@@ -7,7 +7,7 @@
 
 enum { LINE_BYTES = 64 };
 
-_Static_assert(BALLOT_MAX <= UINT64_MAX >> TOMB_GENERATION_BITS, "a bucket holds any ballot");
+static_assert(BALLOT_MAX <= UINT64_MAX >> TOMB_GENERATION_BITS, "a bucket holds any ballot");
 
 static size_t round_up(size_t n)
 {

@@ -9,7 +9,6 @@
  * go back. Owner: the shard thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,7 @@ enum {
 	LEVEL_SHIFT = 3, /* each level is 8 times coarser */
 	SLOT_MASK = WHEEL_SLOTS - 1,
 };
-_Static_assert(WHEEL_SLOTS == 64, "a busy bit per slot");
+static_assert(WHEEL_SLOTS == 64, "a busy bit per slot");
 
 static struct wheel_link *link_of(const struct wheel *w, uint32_t ref)
 {
@@ -79,7 +79,7 @@ void wheel_remove(struct wheel *w, uint32_t ref)
 	} else {
 		link_of(w, link->prev)->next = link->next;
 	}
-	*link = (struct wheel_link){0};
+	*link = (struct wheel_link){};
 	w->count--;
 }
 
@@ -87,7 +87,7 @@ void wheel_replace(struct wheel *w, uint32_t from, uint32_t to)
 {
 	struct wheel_link link = *link_of(w, from);
 	CHECK(link.prev != 0 && to != 0 && to < WHEEL_HEAD);
-	*link_of(w, from) = (struct wheel_link){0};
+	*link_of(w, from) = (struct wheel_link){};
 	*link_of(w, to) = link;
 	if (link.next != 0)
 		link_of(w, link.next)->prev = to;

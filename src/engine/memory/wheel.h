@@ -10,7 +10,6 @@
  * Source Varghese & Lauck 1987; Linux kernel/time/timer.c (no cascades). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -90,7 +90,7 @@ void round_reset(struct engine *e, struct op *op)
 		struct answer *a = &op->answers[__builtin_ctz(left)];
 		if (a->block != 0)
 			text_dispose(e, a->block, (size_t)a->value_bytes + a->name_bytes);
-		*a = (struct answer){0};
+		*a = (struct answer){};
 	}
 	if (op->answered != 0)
 		memset(op->verdicts, 0, sizeof op->verdicts);

@@ -316,7 +316,7 @@ bool round_in_window(const struct engine *e, const struct op *op)
 }
 
 /* All rounds that a pause has held up end together, and count as one. */
-__attribute__((cold)) static bool slow_round_counts(struct engine *e, uint64_t took_ns)
+[[gnu::cold]] static bool slow_round_counts(struct engine *e, uint64_t took_ns)
 {
 	if (took_ns <= 2 * e->rtt_ns)
 		return true;

@@ -72,7 +72,7 @@ void send_plain_vote(struct engine *e, uint8_t node, const struct msg *vote);
 /* Ask a linked master that is not in @avoid to pass @m on to the node @m->node. */
 void send_by_detour(struct engine *e, uint16_t avoid, const struct msg *m);
 /* Do that for @from. */
-__attribute__((cold)) void detour_pass_on(struct engine *e, uint8_t from, const struct msg *m);
+[[gnu::cold]] void detour_pass_on(struct engine *e, uint8_t from, const struct msg *m);
 
 /* ---- masters.c ---- */
 /* This node counts if it is a master, whether it votes or not. */

@@ -119,7 +119,7 @@ void observe_look(struct engine *e, struct op *op);
 /* All observers of the key look at the end of this step. */
 void observers_wake(struct engine *e, const struct queue *q);
 void observe_validate(const struct engine *e, const struct op *op);
-__attribute__((cold)) void queue_key_changed(struct engine *e, struct bytes key);
+[[gnu::cold]] void queue_key_changed(struct engine *e, struct bytes key);
 void queue_all_changed(struct engine *e);
 void queue_lease_over(struct engine *e, const struct lease *l);
 

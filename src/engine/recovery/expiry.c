@@ -94,7 +94,7 @@ void leases_tick(struct engine *e)
 		}
 		if (done == taken)
 			return;
-		__attribute__((unused)) unsigned before = e->out.fx->n;
+		[[maybe_unused]] unsigned before = e->out.fx->n;
 		lease_due(e, ring[done % EXPIRY_BATCH]);
 		CHECK_SLOW(e->out.fx->n - before <=
 			   STEP_EFFECTS / EXPIRY_BATCH); /* the whole ring fits */

@@ -152,13 +152,13 @@ static void doubt(struct engine *e, uint64_t hash, uint32_t ref, const struct co
 	const struct side *side = l->side == 0 ? NULL : arena_at(&e->table.arena, l->side);
 	unsigned others = c->unclear - ((l->flags & LEASE_IN_DOUBT) && !over);
 	uint64_t until_ns = over ? 0 : l->end_ns;
-	struct ballot uid = over ? (struct ballot){0} : lease_uid(l);
+	struct ballot uid = over ? (struct ballot){} : lease_uid(l);
 	if (c->rivals > 0 && over)
 		uid = side->rival;
 	else if (c->rivals > 0 && !ballot_eq(uid, side->rival))
-		uid = (struct ballot){0};
+		uid = (struct ballot){};
 	if (others > 0)
-		uid = (struct ballot){0};
+		uid = (struct ballot){};
 	if (side != NULL && side->rival_until_ns > until_ns)
 		until_ns = side->rival_until_ns;
 	lease_put_in_doubt(e, ref, uid, until_ns);

@@ -159,7 +159,7 @@ static void ask_on(struct engine *e, struct slot_job *j)
 static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, const struct msg *m)
 {
 	struct bytes rest = m->value;
-	struct sync_entry entry = {0};
+	struct sync_entry entry = {};
 	while (rest.len > 0) {
 		if (!report_next(e, &rest, &entry))
 			return false;

@@ -128,9 +128,9 @@ void promises_init(struct engine *e);
 /* The time of such an entry has come: ask the coordinator, then the other masters. */
 void promise_due(struct engine *e, uint32_t ref);
 /* Ask the other masters at once whether they hold this lock. */
-__attribute__((cold)) void promise_verify_now(struct engine *e, uint32_t ref);
+[[gnu::cold]] void promise_verify_now(struct engine *e, uint32_t ref);
 /* The same, but their later ends are not taken over. */
-__attribute__((cold)) void promise_verify_for_waiter(struct engine *e, uint32_t ref);
+[[gnu::cold]] void promise_verify_for_waiter(struct engine *e, uint32_t ref);
 /* True if all probes are in use, but one is worth a wait: they were taken lately, or are yet to
  * be asked again. */
 bool promise_probe_is_near(const struct engine *e);

@@ -190,7 +190,7 @@ void repair_later(struct engine *e, uint64_t hash, struct bytes key)
 	if (h == NULL)
 		return;
 	h->state = REPAIR_LATER;
-	h->uid = (struct ballot){0};
+	h->uid = (struct ballot){};
 	h->tries = 0;
 	h->rival = false;
 	again_at(e, h, due_ns);
@@ -449,7 +449,7 @@ static void prefer_later_lock(struct repair *h, const struct sync_entry *s)
 		return;
 	if (s->uid.n <= h->uid.n)
 		return;
-	h->uid = (struct ballot){0};
+	h->uid = (struct ballot){};
 	h->reports = 0;
 }
 
@@ -536,7 +536,7 @@ static void put_off(struct engine *e, struct repair *h, uint64_t pause_ns)
 		recovery_repair_ended(e);
 	h->of_pass = false;
 	h->state = REPAIR_LATER;
-	h->uid = (struct ballot){0}; /* by then it may be another one */
+	h->uid = (struct ballot){}; /* by then it may be another one */
 	again_at(e, h, e->now.slow_ns + pause_ns);
 }
 

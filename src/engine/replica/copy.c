@@ -254,7 +254,7 @@ static enum taken take_entries(
 {
 	struct bytes rest = m->value;
 	bool log = m->req_type == MSG_FOLLOW;
-	*ret_last = (struct sync_entry){0};
+	*ret_last = (struct sync_entry){};
 	for (unsigned n = 0; rest.len > 0; n++) {
 		if (n == COPY_ENTRIES || !report_next(e, &rest, ret_last))
 			return TAKEN_MALFORMED;
@@ -497,7 +497,7 @@ void copy_stop(struct engine *e)
 	for (uint32_t ref = 1; ref <= refs(e); ref++) {
 		not_whole(e, ref);
 		wheel_remove(&e->copies.wheel, ref);
-		*copy_at(e, ref) = (struct copy){0};
+		*copy_at(e, ref) = (struct copy){};
 	}
 	memset(e->copies.places, 0, sizeof e->copies.places);
 	e->copies.queue_head = e->copies.queue_tail = 0;

@@ -52,7 +52,7 @@ struct lease {
 	uint8_t data[];  /* key value */
 };
 
-_Static_assert(sizeof(struct lease) == 64, "one cache line");
+static_assert(sizeof(struct lease) == 64, "one cache line");
 
 /* What only an update, or a promise that grows old, needs. */
 struct side {

@@ -22,7 +22,7 @@ enum slot_state {
 	SLOT_COPIES,  /* a replica has a whole copy, and follows the log */
 };
 
-enum job_kind {
+enum job_kind : uint8_t {
 	JOB_LEARN,   /* LEARNS, KEPT: learn what the others hold, then vote. RETIRED: get ready to
 			report */
 	JOB_FORGET,  /* this node is no master any more */
@@ -30,7 +30,7 @@ enum job_kind {
 };
 
 /* In the order in which a job passes through them. */
-enum job_state {
+enum job_state : uint8_t {
 	JOB_NONE,
 	JOB_CLEARING, /* drops what is not this master's own memory, and settles its promises */
 	JOB_ASKING,
@@ -54,8 +54,8 @@ struct pull {
 
 /* Work on one slot. */
 struct slot_job {
-	uint8_t state; /* enum job_state */
-	uint8_t kind;  /* enum job_kind */
+	enum job_state state;
+	enum job_kind kind;
 	bool keeps;    /* LEARN: this master's own entries count as a report */
 	bool gives_up; /* LEARN: nobody can report; vote when the slot is empty */
 	bool open;     /* CLEARING: a promise has not been settled yet. COVERING: it has to wait */

@@ -56,7 +56,7 @@ enum {
 	PART_ALIGN = 4096, /* each part of an engine's memory begins on a page of its own */
 };
 
-_Static_assert(2 * COPY_ENTRIES + STEP_BLOCKS <= LIMBO_MAX, "one answer is one step");
+static_assert(2 * COPY_ENTRIES + STEP_BLOCKS <= LIMBO_MAX, "one answer is one step");
 
 struct aborted {
 	uint64_t n;
@@ -253,7 +253,7 @@ static inline bool lease_is_asked_about(const struct lease *l)
  * report in has put another instance in its place. */
 static inline struct ballot lease_doubted(const struct lease *l)
 {
-	return (l->flags & LEASE_VERIFY) && l->cid != 0 ? lease_uid(l) : (struct ballot){0};
+	return (l->flags & LEASE_VERIFY) && l->cid != 0 ? lease_uid(l) : (struct ballot){};
 }
 
 static inline bool slot_votes(const struct engine *e, uint16_t slot)
@@ -311,7 +311,7 @@ static inline struct bytes op_client(const struct engine *e, const struct op *op
 
 static inline struct bytes answer_value(const struct engine *e, const struct answer *a)
 {
-	return a->block == 0 ? (struct bytes){0}
+	return a->block == 0 ? (struct bytes){}
 			     : bytes_of(arena_at(&e->table.arena, a->block), a->value_bytes);
 }
 

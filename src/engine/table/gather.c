@@ -58,7 +58,7 @@ static void sort_roughly(const struct gathering *g, struct gathered *ret)
 	for (unsigned i = 1; i < g->n; i++)
 		differing |= g->v[i].hash ^ g->v[0].hash;
 	unsigned shift = 56 - (unsigned)__builtin_clzll(differing);
-	uint8_t next[UINT8_MAX + 1] = {0};
+	uint8_t next[UINT8_MAX + 1] = {};
 	for (unsigned i = 0; i < g->n; i++)
 		next[(uint8_t)(g->v[i].hash >> shift)]++;
 	for (unsigned bits = 0, before = 0; bits <= UINT8_MAX; bits++) {

@@ -13,7 +13,7 @@ uint64_t lease_hash(const void *owner, uint32_t value)
 }
 
 /* Not inlined: its calls would make the usual cases of lease_find() save registers. */
-__attribute__((noinline)) static uint32_t search(struct engine *e, uint64_t hash, struct bytes key)
+[[gnu::noinline]] static uint32_t search(struct engine *e, uint64_t hash, struct bytes key)
 {
 	const struct map_slot *s = map_find(&e->table.leases, hash);
 	while (s != NULL && !bytes_eq(lease_key(lease_at(e, s->value)), key))
@@ -109,7 +109,7 @@ enum { BACK_SLACK_BYTES = 9 * 1024 };
 /* What is taken back may go a little beyond the limit. The first master to report may have old,
  * longer values. And a name that found no room before may come now, and double the directory of
  * names, which is hardly larger than that of the entries. */
-__attribute__((noinline)) static bool fits_back(struct engine *e, size_t more)
+[[gnu::noinline]] static bool fits_back(struct engine *e, size_t more)
 {
 	size_t beyond = BACK_SLACK_BYTES + map_directory_bytes(&e->table.leases);
 	uint64_t net = table_net_bytes(e) + more;
@@ -149,7 +149,7 @@ bool lease_has_room(const struct engine *e, size_t data_bytes)
 
 /* Each split finds its room first. Else each shard of a full node could go beyond the limit in
  * turn, and their tables would not fit again. */
-__attribute__((noinline)) static bool split_and_insert(
+[[gnu::noinline]] static bool split_and_insert(
 	struct engine *e, uint64_t hash, uint32_t ref, enum claim claim)
 {
 	struct map *index = &e->table.leases;
@@ -250,7 +250,7 @@ void learn_forget_reports(struct engine *e, struct lease *l)
 	if (l->side == 0)
 		return;
 	struct side *side = arena_at(&e->table.arena, l->side);
-	side->rival = (struct ballot){0};
+	side->rival = (struct ballot){};
 	side->rival_until_ns = 0;
 	side->rivals = side->unclear = 0;
 }

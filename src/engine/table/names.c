@@ -17,7 +17,7 @@ static struct name *at(const struct engine *e, uint32_t ref)
 
 struct bytes name_at(const struct engine *e, uint32_t ref)
 {
-	return ref == 0 ? (struct bytes){0} : bytes_of(at(e, ref)->data, at(e, ref)->bytes);
+	return ref == 0 ? (struct bytes){} : bytes_of(at(e, ref)->data, at(e, ref)->bytes);
 }
 
 uint64_t name_hash(const void *owner, uint32_t value)

@@ -14,7 +14,7 @@ static size_t event_bytes(const struct effects *fx)
 }
 
 /* Watchers look at their key before the next event changes it. */
-__attribute__((cold, noinline)) static void serve_watchers(struct shard *s)
+[[gnu::cold, gnu::noinline]] static void serve_watchers(struct shard *s)
 {
 	if (s->watched_mclk != s->now.mclk)
 		s->watched_bytes = 0;

@@ -95,7 +95,7 @@ static bool takes_lock(const struct act *a)
 /* A simulated client forgets its lock when it asks for another one. */
 static bool forgets_its_lock(const struct specimen *sp)
 {
-	bool holds[ACTORS] = {0}, forgets = false;
+	bool holds[ACTORS] = {}, forgets = false;
 	for (const struct act *a = sp->acts; a->what != END; a++) {
 		forgets |= holds[a->who] && (takes_lock(a) || a->what == VANISH);
 		holds[a->who] = takes_lock(a) || (holds[a->who] && a->what != RELEASE);

@@ -42,7 +42,7 @@ static unsigned n_kept, runs, stuck, unsafe, printed, excused[LIMITS_KNOWN];
 static char kind[KIND_BYTES]; /* of the violation that is being shrunk */
 static char *suspect;         /* the rule whose script is being shrunk */
 
-static _Noreturn void usage(const char *what, const char *value)
+[[noreturn]] static void usage(const char *what, const char *value)
 {
 	(void)fprintf(stderr, "breed: %s%s; breed --help tells more\n", what, value);
 	exit(RUN_USAGE);

@@ -2,7 +2,7 @@
 #include "breed.h"
 
 enum { SCRIPT_CLIENTS = 4, BRED_ACTS_MAX = 14, OPERATIONS_MAX = 6, AT_MAX_MS = 8000 };
-_Static_assert((int)OPERATIONS_MAX + PLAN_MAX <= TROUBLES_MAX, "each one is a trouble");
+static_assert((int)OPERATIONS_MAX + PLAN_MAX <= TROUBLES_MAX, "each one is a trouble");
 
 static unsigned draw(struct prng *rng, unsigned n)
 {
@@ -47,7 +47,7 @@ static void add_act(struct prng *rng, struct specimen *sp)
 	if (!room || !specimen_takes(&a))
 		return;
 	sp->acts[sp->n_acts++] = a;
-	sp->acts[sp->n_acts] = (struct act){0};
+	sp->acts[sp->n_acts] = (struct act){};
 }
 
 static void move_acts(struct prng *rng, struct act *first, const struct act *end)

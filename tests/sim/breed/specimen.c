@@ -55,7 +55,7 @@ bool specimen_takes_fault(struct placed f)
 
 struct specimen specimen_of(const struct scenario *s)
 {
-	struct specimen sp = {0};
+	struct specimen sp = {};
 	for (const struct act *a = s->acts; a->what != END && sp.n_acts < ACTS_MAX - 1; a++) {
 		if (specimen_takes(a))
 			sp.acts[sp.n_acts++] = *a;

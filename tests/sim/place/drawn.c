@@ -193,5 +193,5 @@ void scenario_draw(struct prng *rng, struct scenario *s, struct act acts[ACTS_MA
 	else
 		draw_queue(&d);
 	CHECK(d.next < acts + ACTS_MAX);
-	*d.next = (struct act){0};
+	*d.next = (struct act){};
 }

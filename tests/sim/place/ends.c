@@ -79,13 +79,13 @@ static void use_lock(struct world *w, unsigned i, struct holder *h)
 		return;
 	}
 	if (!believes) {
-		*h = (struct holder){0};
+		*h = (struct holder){};
 		return;
 	}
 	unsigned node = master_after(w, i + h->tries);
 	if (h->extended) {
 		probe_release(w, i, node, c->belief.key);
-		*h = (struct holder){0};
+		*h = (struct holder){};
 		return;
 	}
 	h->first = h->asked ? h->first : w->now;
@@ -97,7 +97,7 @@ static void use_lock(struct world *w, unsigned i, struct holder *h)
 /* All who hold a lock, and then all who wait for it, use it one after another. */
 static void hand_over(struct world *w)
 {
-	struct holder holder[CLIENTS_MAX] = {0};
+	struct holder holder[CLIENTS_MAX] = {};
 	uint64_t until = w->now + 12 * SEC;
 	bool held = true;
 	while (!w->over && w->now < until && (held || anybody_waits(w))) {

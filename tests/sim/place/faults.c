@@ -69,7 +69,7 @@ const char *plan_text(const struct plan *p, char ret[PLAN_TEXT_MAX])
 
 const char *plan_parse(const char *text, struct plan *ret)
 {
-	*ret = (struct plan){0};
+	*ret = (struct plan){};
 	if (strcmp(text, "none") == 0)
 		return NULL;
 	for (const char *at = text;;) {

@@ -20,8 +20,7 @@ struct print {
 };
 
 /* Inlined, for most lengths are constants. */
-static inline __attribute__((always_inline)) void print_bytes(
-	struct print *p, const void *from, size_t len)
+[[gnu::always_inline]] static inline void print_bytes(struct print *p, const void *from, size_t len)
 {
 	CHECK(len <= sizeof p->bytes - p->len);
 	if (len != 0)
@@ -43,9 +42,8 @@ static inline void print_text(struct print *p, struct bytes text)
 #define PRINT(p, object) print_bytes(p, &(object), sizeof(object))
 /* The fields of *s from @first to @last, so that a new one between them is not forgotten. */
 #define PRINT_FIELDS(p, s, first, last)                                                            \
-	print_bytes(p, (const char *)(s) + offsetof(__typeof__(*(s)), first),                      \
-		offsetof(__typeof__(*(s)), last) + sizeof((s)->last) -                             \
-			offsetof(__typeof__(*(s)), first))
+	print_bytes(p, (const char *)(s) + offsetof(typeof(*(s)), first),                          \
+		offsetof(typeof(*(s)), last) + sizeof((s)->last) - offsetof(typeof(*(s)), first))
 
 /* fingerprint_engine.c. @now: the node's clocks at this moment. */
 void print_engine(struct print *p, const struct engine *e, const struct engine_time *now);

@@ -61,7 +61,7 @@ struct arguments {
 };
 
 /* exit() in a child would make its parent read the table again. */
-static _Noreturn void usage(const char *what, const char *value)
+[[noreturn]] static void usage(const char *what, const char *value)
 {
 	(void)fprintf(stderr, "place: %s%s; place --help tells more\n", what, value);
 	(void)fflush(stdout);

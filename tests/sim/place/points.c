@@ -34,8 +34,8 @@ static const char *const events[] = {[EV_OP] = "op",
 	[EV_CEILING] = "ceiling",
 	[EV_TICK] = "tick"};
 
-_Static_assert((int)MSG_TYPE_MAX < (int)POINT_REPLY, "message types fit below POINT_REPLY");
-_Static_assert(sizeof events / sizeof events[0] <= POINT_NONE - POINT_EVENT, "events fit");
+static_assert((int)MSG_TYPE_MAX < (int)POINT_REPLY, "message types fit below POINT_REPLY");
+static_assert(sizeof events / sizeof events[0] <= POINT_NONE - POINT_EVENT, "events fit");
 
 static const char *name_in(const char *const *names, size_t n, unsigned i)
 {
@@ -106,7 +106,7 @@ const char *point_parse(const char *text, struct point *ret)
 	const char *at = text;
 	uint64_t from = 0, to, nth;
 	bool event = strncmp(at, "node ", 5) == 0;
-	*ret = (struct point){0};
+	*ret = (struct point){};
 	if (event && (!parse_number(&at, "node ", NODES_MAX, &to) || *at++ != ' '))
 		return NULL;
 	if (!parse_kind(&at, ret))

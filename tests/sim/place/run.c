@@ -12,7 +12,7 @@ struct run run;
 static struct world *world;
 static struct options options = {.runs = 1, .trace_lines = 4000};
 
-_Noreturn void check_fail(const char *condition, const char *file, int line)
+[[noreturn]] void check_fail(const char *condition, const char *file, int line)
 {
 	if (world == NULL || run.start == 0) {
 		(void)fprintf(stderr, "place: check %s, %s:%d\n", condition, file, line);

@@ -180,7 +180,7 @@ void search_run(const struct search *s, struct search_result *ret)
 	uint64_t begin = search_cpu_ns();
 	search = s;
 	result = ret;
-	*ret = (struct search_result){0};
+	*ret = (struct search_result){};
 	end_cpu_ns = s->seconds != 0 ? begin + s->seconds * SEC : UINT64_MAX;
 	struct plan p = s->after;
 	for (unsigned depth = p.n; depth <= s->depth && !is_over(); depth++) {

@@ -49,7 +49,7 @@ void seen_begin(void)
 	struct walker *me = &walkers[run.is_trunk];
 	/* The run before it has failed on the way. */
 	while (me->n_own > 0)
-		*me->own[--me->n_own] = (struct state){0};
+		*me->own[--me->n_own] = (struct state){};
 	me->expected_end = 0;
 }
 

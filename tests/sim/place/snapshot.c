@@ -6,7 +6,6 @@
 #include "base/check.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +43,7 @@ static struct dirty dirty[DIRTY_MAX];
 static unsigned n_dirty;
 static uint8_t *copies; /* two pages for each dirty one */
 
-static _Noreturn void give_up(const char *why)
+[[noreturn]] static void give_up(const char *why)
 {
 	(void)!write(STDERR_FILENO, why, strlen(why));
 	_exit(4);

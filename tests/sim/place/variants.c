@@ -71,7 +71,7 @@ const struct scenario *scenario_variant(const struct scenario *s, uint32_t numbe
 static struct ballot entry_of(struct world *w, unsigned id, unsigned key)
 {
 	const struct lease *l = lease_of(w, id, key);
-	return l != NULL ? lease_uid(l) : (struct ballot){0};
+	return l != NULL ? lease_uid(l) : (struct ballot){};
 }
 
 static bool others_differ(struct world *w, unsigned victim, unsigned key)

@@ -95,11 +95,11 @@ struct release_code {
 
 /* The checkers read the entries of every release as a struct lease of this tree. */
 #define RELEASE_ENTRIES_MATCH(promise, in_doubt, in_repair, not_live)                              \
-	_Static_assert(offsetof(struct lease, token) == 0 && offsetof(struct lease, cid) == 8 &&   \
-			       offsetof(struct lease, maxn) == 16 &&                               \
-			       offsetof(struct lease, end_ns) == 24 &&                             \
-			       offsetof(struct lease, flags) == 60 && (promise) == 0x1 &&          \
-			       (in_doubt) == 0x80 && (in_repair) == 0x100 && (not_live) == 0x1c0,  \
+	static_assert(offsetof(struct lease, token) == 0 && offsetof(struct lease, cid) == 8 &&    \
+			      offsetof(struct lease, maxn) == 16 &&                                \
+			      offsetof(struct lease, end_ns) == 24 &&                              \
+			      offsetof(struct lease, flags) == 60 && (promise) == 0x1 &&           \
+			      (in_doubt) == 0x80 && (in_repair) == 0x100 && (not_live) == 0x1c0,   \
 		"view.entry has to translate the entries of the first release")
 
 /* This tree. */

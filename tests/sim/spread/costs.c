@@ -44,7 +44,7 @@ static struct traffic lock_and_release(unsigned masters, bool outside, unsigned 
 	unsigned at = outside ? masters + 1 : 1;
 	for (unsigned i = 0; i < lost; i++)
 		fixture_crash(f, masters - i);
-	seen = (struct traffic){0};
+	seen = (struct traffic){};
 	f->lose = count;
 	for (unsigned i = 0; i < LOCKS; i++) {
 		fixture_lock_ok(f, at, key_of(i), "0123456789abcdef", 30000);
@@ -60,7 +60,7 @@ static struct traffic lock_and_release(unsigned masters, bool outside, unsigned 
 /* Bytes of a change of the masters, for each lease that they hold. */
 static double change(struct fixture *f, struct engine_members *m, uint8_t joined, uint8_t left)
 {
-	seen = (struct traffic){0};
+	seen = (struct traffic){};
 	f->lose = count;
 	fixture_change_masters(f, m, joined, left);
 	f->lose = NULL;

@@ -121,7 +121,7 @@ static double moved(const struct cluster *c, const struct way *w, places before)
 static struct figures look(const struct cluster *c, const struct way *w)
 {
 	static places masters;
-	unsigned load[NODES_MAX] = {0}, most = 0, worst = 0;
+	unsigned load[NODES_MAX] = {}, most = 0, worst = 0;
 	CHECK(c->nodes < NODES_MAX && c->slots <= SLOTS_MOST);
 	w->place(c, masters);
 	for (unsigned slot = 0; slot < c->slots; slot++)
@@ -143,7 +143,7 @@ static struct figures look(const struct cluster *c, const struct way *w)
 /* The means of many draws. */
 static struct figures mean(const struct way *w, unsigned slots, unsigned nodes)
 {
-	struct figures sum = {0};
+	struct figures sum = {};
 	for (uint64_t draw = 0; draw < DRAWS; draw++) {
 		struct cluster c = {nodes, slots, draw << 32};
 		struct figures f = look(&c, w);

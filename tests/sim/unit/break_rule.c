@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-__attribute__((constructor)) static void break_rule(void)
+[[gnu::constructor]] static void break_rule(void)
 {
 	const char *rule = getenv("LOCKER_TEST_BREAK");
 	cmocka_set_test_filter(getenv("LOCKER_TEST_ONLY"));
