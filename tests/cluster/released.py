@@ -18,8 +18,10 @@ def run(*command: str) -> "subprocess.CompletedProcess[str]":
 
 
 def build(folder: str) -> None:
-    # The release was written for a GCC that clears a whole union.
-    flag = "" if "clang" in os.environ.get("CC", "") else "-fzero-init-padding-bits=all"
+    # The release was written for a compiler that clears a whole union. One that has this flag needs it.
+    flag = "-fzero-init-padding-bits=all"
+    if run("sh", "-c", f"${{CC:-cc}} {flag} -fsyntax-only -x c /dev/null").returncode != 0:
+        flag = ""
     for command in (f"git -C '{ROOT}' archive {RELEASED} | tar x -C '{folder}'",
                     f"rm -rf '{folder}/build'",
                     f"meson setup '{folder}/build' '{folder}' --buildtype=plain -Dtests=disabled -Dc_args={flag}",
