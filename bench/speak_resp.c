@@ -73,8 +73,6 @@ static void *resp_new(const struct load_config *cfg)
 	char ttl[16], wait[16];
 	struct resp_shared *r = calloc(1, sizeof *r);
 	size_t prefix_bytes = strlen(cfg->prefix);
-	struct bytes k = bytes_of(key, prefix_bytes + cfg->key_bytes),
-		     v = bytes_of(value, cfg->value_bytes);
 
 	if (!r)
 		return NULL;
@@ -83,6 +81,8 @@ static void *resp_new(const struct load_config *cfg)
 	memset(key, KEY_MARK, sizeof key);
 	memcpy(key, cfg->prefix, prefix_bytes);
 	memset(value, VALUE_MARK, sizeof value);
+	struct bytes k = bytes_of(key, prefix_bytes + cfg->key_bytes),
+		     v = bytes_of(value, cfg->value_bytes);
 	(void)snprintf(ttl, sizeof ttl, "%" PRIu32, cfg->ttl_ms);
 	(void)snprintf(wait, sizeof wait, "%" PRIu32, cfg->wait_ms);
 	const struct {
