@@ -18,8 +18,6 @@ endif
 if cc.get_id() == 'gcc'
     # Else `{.small = 1}` leaves the rest of a union as it was. Clang clears it unasked. See test_initializers.c.
     add_project_arguments('-fzero-init-padding-bits=all', language: 'c')
-else # Clang also warns where a designator leads to the fields that are left out on purpose
-    add_project_arguments('-Wno-missing-field-initializers', language: 'c')
 endif
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 add_project_arguments(cc.get_supported_arguments(

@@ -532,7 +532,7 @@ void shard_start(struct world *w, unsigned id)
 	struct node *n = &w->node[id];
 	struct shard_node *sn = &shards[id];
 	*sn = (struct shard_node){
-		.env = {&ops}, .world = w, .id = id, .inc = prng_next(&w->rng) | 1};
+		.env.ops = &ops, .world = w, .id = id, .inc = prng_next(&w->rng) | 1};
 	sn->mesh = mailbox_mesh_new(2, RING_BYTES);
 	CHECK(sn->mesh != NULL);
 	sn->control = mailbox_of(sn->mesh, 1);

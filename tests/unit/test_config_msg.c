@@ -26,8 +26,8 @@ static const struct membership config = {
 	.max_lease_ms = 60000,
 	.attempt_ms = 1000,
 	.drift_ppm = 1000,
-	.masters = {{1, "a:1"}, {2, "b:2"}, {3, "c:3"}},
-	.replicas = {{9, "i:9"}},
+	.masters = {{1, "a:1", 0}, {2, "b:2", 0}, {3, "c:3", 0}},
+	.replicas = {{9, "i:9", 0}},
 };
 
 /* With all that its kind needs. */

@@ -28,7 +28,7 @@ static const struct membership first = {
 	.max_lease_ms = 60000,
 	.attempt_ms = 1000,
 	.drift_ppm = 1000,
-	.masters = {{1, "a:1"}, {3, "c:3"}, {5, "e:5"}},
+	.masters = {{1, "a:1", 0}, {3, "c:3", 0}, {5, "e:5", 0}},
 };
 
 /* Epoch 3: two replicas, added after the first. */

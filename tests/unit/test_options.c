@@ -400,7 +400,7 @@ static void test_options_first_configuration(void **state)
 	const struct membership want = {.epoch = 1,
 		.masters_epoch = 1,
 		.n_masters = 2,
-		.masters = {{2, "b:2"}, {3, "c:3"}},
+		.masters = {{2, "b:2", 0}, {3, "c:3", 0}},
 		.slots = 32,
 		.max_lease_ms = 2000,
 		.attempt_ms = 100,

@@ -88,10 +88,15 @@ struct release_code {
 	.engine.validate = engine_validate,                                                        \
 	.restart = {restart_init, restart_next, restart_distrust, restart_changed,                 \
 		restart_due_ns},                                                                   \
-	.members = {members_bytes, members_init, members_link, members_learn, members_receive,     \
-		members_progress, members_forget, members_tick, members_due_ns, members_set,       \
-		members_wants_write, members_written, members_take_message, members_take_result,   \
-		members_current, members_peer, members_settled}
+	.members.bytes = members_bytes, .members.init = members_init,                              \
+	.members.link = members_link, .members.learn = members_learn,                              \
+	.members.receive = members_receive, .members.progress = members_progress,                  \
+	.members.forget = members_forget, .members.tick = members_tick,                            \
+	.members.due_ns = members_due_ns, .members.set = members_set,                              \
+	.members.wants_write = members_wants_write, .members.written = members_written,            \
+	.members.take_message = members_take_message, .members.take_result = members_take_result,  \
+	.members.current = members_current, .members.peer = members_peer,                          \
+	.members.settled = members_settled
 
 /* The checkers read the entries of every release as a struct lease of this tree. */
 #define RELEASE_ENTRIES_MATCH(promise, in_doubt, in_repair, not_live)                              \
