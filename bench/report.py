@@ -7,12 +7,14 @@ import shutil
 import statistics
 import subprocess
 import time
+from collections.abc import Iterable
 
 import builds
 import duels
 import rivals
 import servers
 import tails
+from contenders import Contender
 
 Result = collections.namedtuple("Result", "taking_part remarks peaks loads figures memory percentiles duels tails")
 
@@ -136,6 +138,12 @@ def processor():
     return names[0] if names else platform.machine()
 
 
+def origins(taking_part: Iterable[Contender]) -> list[str]:
+    """Where the programs of others come from. Who takes part with one server and with three is named once."""
+    return list(dict.fromkeys(f"- {c.title}: {' and '.join(map(builds.origin, c.needs))}"
+                              for c in taking_part if c.needs))
+
+
 def head(args, result, busy_before, stolen, seconds):
     lines = ["# locker beside others", "",
              f"- {time.strftime('%Y-%m-%d')}, {processor()}, {os.cpu_count()} processors, Linux {platform.release()}",
@@ -146,8 +154,7 @@ def head(args, result, busy_before, stolen, seconds):
                  if max(busy_before, stolen) > 0.1 else ""),
              f"- built here{', guided by a profile as the packages are' if builds.is_guided(servers.BUILD) else ''}: "
              f"{builds.said('git', '-C', builds.ROOT, 'describe', '--always', '--dirty').strip()}",
-             *(f"- {c.title}: {' and '.join(map(builds.origin, c.needs))}"
-               for c in result.taking_part if c.needs)]
+             *origins(result.taking_part)]
     return lines + [f"- {remark}" for remark in result.remarks]
 
 

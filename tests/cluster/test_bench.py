@@ -250,6 +250,14 @@ class Turns(unittest.TestCase):
         self.assertEqual(tails.table([tail], "three")[-1], "| 15000 | 310 (300 to 330) | 200 (190 to 210) | 1.55 |")
         self.assertEqual(tails.table([tail], "one"), [])
 
+    def test_the_report_names_each_origin_once(self) -> None:
+        with mock.patch.object(sys, "path", [BENCH, *sys.path]):
+            contenders, report = map(importlib.import_module, ("contenders", "report"))
+        taking_part = [c for c in contenders.CONTENDERS if c.name in ("locker1", "tls1", "redistls1", "tls3")]
+        with mock.patch.object(report.builds, "origin", lambda _: "a package"):
+            self.assertEqual(report.origins(taking_part),
+                             ["- locker by TLS: a package", "- Redis by TLS: a package and a package"])
+
     def test_a_missing_build_is_named(self) -> None:
         done = self.turns("this", "no/lockerd")
         self.assertEqual(done.returncode, 2)
