@@ -445,7 +445,10 @@ static void add_pem(const char *name)
 	(void)snprintf(path, sizeof path, "%s/leaf/%s", getenv("LOCKER_TEST_CERTS"), name);
 	FILE *from = fopen(path, "re");
 	FILE *to = fopen(file, "ae");
-	assert_true(from != NULL && to != NULL);
+	if (from == NULL || to == NULL) {
+		fail_msg("cannot append %s to %s: %s", path, file, strerror(errno));
+		return; /* the analyzer does not know that a failure ends the test */
+	}
 	size_t n = fread(text, 1, sizeof text, from);
 	assert_int_equal(fwrite(text, 1, n, to), n);
 	assert_int_equal(fclose(from) | fclose(to), 0);
