@@ -209,6 +209,23 @@ class Log(Case):
             self.assertEqual(replica.cmd("READ", "k199"), b"v" * 1000)
         cluster.close()
 
+    def test_longest_values_arrive_whole(self) -> None:
+        """The danger: a page or a batch has room for one such lock only, and the next one is left out."""
+        cluster = self.replicated({"slots": 2})
+        master = self.connect(1, cluster)
+        values = {f"k{i}": (b"%d." % i * 4096)[:4096] for i in range(100)}
+        for reply in master.pipeline([("LOCK", key, value, 50000) for key, value in values.items()]):
+            self.granted(reply)
+
+        def all_are_shown() -> bool:
+            with cluster[4].client() as replica:
+                return bool(replica.pipeline([("READ", key) for key in values]) == list(values.values()))
+        eventually(all_are_shown, "the replica has them from the log")
+        cluster[4].kill()
+        cluster[4].start()
+        eventually(all_are_shown, "the replica has them from the pages")
+        cluster.close()
+
     def test_more_than_the_log_keeps(self):
         """A replica that was away for longer begins again with a snapshot."""
         cluster = self.replicated({"slots": 2})
