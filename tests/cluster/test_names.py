@@ -112,9 +112,10 @@ class Strangers(Machines):
 
     def start_at(self, i, *words):
         host = netns.Namespaces.host(i)
-        self.start(i, "", "--listen", f"{host}:7401", "--peer-listen", f"{host}:7501", *words)
+        process = self.start(i, "", "--listen", f"{host}:7401", "--peer-listen", f"{host}:7501", *words)
         self.said(i, " ready")
         self.said(i, "io_uring")
+        return process
 
     def test_it_starts_and_says_so(self):
         self.start_at(1)
@@ -142,9 +143,11 @@ class Strangers(Machines):
             self.assertIn(b"open:http\r\n", client.cmd("INFO", "locker"))
 
     def test_it_was_meant(self):
-        self.start_at(2, "--open", "clients,peers")
+        process = self.start_at(2, "--open", "clients,peers")
         with Client(self.address(2)) as client:
             self.assertIn(b"open:none\r\n", client.cmd("INFO", "locker"))
+        process.terminate()  # it may answer a client before it has warned, but it does not end before
+        process.wait(30)
         self.assertNotIn("can be reached", self.log(2))
 
     def test_passwords_in_clear(self):

@@ -220,8 +220,8 @@ class Start(Secured):
             cluster[1].start()
             with cluster[1].client() as client:
                 self.assertIn(b"open:" + opened + b"\r\n", client.cmd("INFO", "locker"))
+            cluster[1].terminate()  # it may answer a client before it has warned, but it does not end before
             self.assertEqual("`locker secret`, --cluster-secret" in cluster[1].log(), secret is None)
-            cluster[1].terminate()
 
 
 class Unasked(Secured):
