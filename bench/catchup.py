@@ -157,6 +157,7 @@ def round_of(nodes, number, role, args, options):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--leases", type=arguments.count, default=1000000)
+    parser.add_argument("--value-bytes", type=arguments.count, default=16, help="of each of these leases")
     parser.add_argument("--rounds", type=arguments.count, default=3)
     parser.add_argument("--rate", type=arguments.amount, default=100, help="locks and releases a second")
     parser.add_argument("--before", type=arguments.amount, default=10, help="seconds measured before")
@@ -168,7 +169,7 @@ def main():
     nodes = servers.start_lockers(3, ephemeral=False, options=options)
     result = servers.locker_bench(
         nodes, "--workload", "hold", "--keys", args.leases, "--ttl", 3600000,
-        "--connections", 8, "--pipeline", 32)
+        "--value-bytes", args.value_bytes, "--connections", 8, "--pipeline", 32)
     if result["granted"] != args.leases:
         raise SystemExit(f"only {result['granted']} of {args.leases} were granted: {result}")
     print(f"{args.rate:g} locks and releases a second, {os.cpu_count()} CPUs\n")

@@ -83,7 +83,8 @@ enum verdict {
 	VERDICT_LIVE,      /* READ */
 	VERDICT_FREE,      /* READ; n is maxn, or 0: none */
 	VERDICT_SYNC, /* SYNC; value holds entries (wire/sync.h), n the floor of the slot, cursor
-		       * where to go on, 0: that was all */
+		       * where to go on, 0: that was all. To a replica, op_id is the number of the
+		       * log's next record; older nodes neither send nor read that */
 	VERDICT_LOG,  /* FOLLOW; value holds entries (wire/sync.h), cursor the number of the record
 		       * after the last one told, op_id whose log it is */
 	VERDICT_GAP, /* FOLLOW; what was asked for is not there any more, or is of another log: take

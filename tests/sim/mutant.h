@@ -395,6 +395,8 @@ enum mutant {
 	MUTANT_COPY_BATCH_SPENT,  /* a batch that was not taken waits for the next interval */
 	MUTANT_COPY_CUT_OFF,      /* a master that is cut off keeps its replicas */
 	MUTANT_COPY_KEEPS_TURN,   /* a slot that changes too fast is copied again at once */
+	MUTANT_COPY_PAGES_FIRST,  /* a replica follows the log only after the last page */
+	MUTANT_COPY_WHOLE_EARLY,  /* the end of the log makes a copy whole that lacks pages */
 	/* beside the first release, 2.5, 2.8 */
 	MUTANT_OLDER_CONFIRM, /* a CONFIRM of the first release is taken for a grant */
 	MUTANT_OLDER_VALUE,   /* a value that the first release left out of its report is empty */

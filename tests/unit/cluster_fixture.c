@@ -83,8 +83,10 @@ static void carry_out(struct fixture *f, unsigned id, const struct effects *fx)
 			r->at_fast_ns = f->now_ns;
 			memset(r->value, 0, sizeof r->value);
 			memset(r->client, 0, sizeof r->client);
-			if (e->reply.value.len > 0 && e->reply.value.len < sizeof r->value)
-				memcpy(r->value, e->reply.value.p, e->reply.value.len);
+			size_t len = e->reply.value.len;
+			if (len > 0)
+				memcpy(r->value, e->reply.value.p,
+					len < sizeof r->value ? len : sizeof r->value - 1);
 			if (e->reply.client.len > 0)
 				memcpy(r->client, e->reply.client.p, e->reply.client.len);
 		} else if (e->type == FX_SEND) {

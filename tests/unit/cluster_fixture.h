@@ -44,7 +44,7 @@ struct fixture_node {
 
 struct fixture_result {
 	struct result r;
-	char value[64];
+	char value[64]; /* its beginning */
 	char client[64];
 	uint64_t at_fast_ns;
 };

@@ -43,6 +43,7 @@ unit_tests = [
     ['engine_config', files('test_engine_config.c'), [fixture, engine_dep]],
     ['engine_copy', files('test_engine_copy.c'), [fixture, engine_dep]],
     ['engine_copy_faults', files('test_engine_copy_faults.c'), [fixture, engine_dep]],
+    ['copy_busy', files('test_copy_busy.c'), [fixture, engine_dep]],
     ['engine_heal', files('test_engine_heal.c'), [fixture, engine_dep]],
     ['engine_interleavings', files('test_engine_interleavings.c'), [fixture, engine_dep]],
     ['engine_master', files('test_engine_master.c'), [fixture, engine_dep]],

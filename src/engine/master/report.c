@@ -97,6 +97,8 @@ static void report_slot(struct engine *e, const struct msg *m, struct msg *reply
 	}
 	reply->cursor = next;
 	reply->n = floor_n;
+	if (m->flags & MSG_COPY)
+		reply->op_id = log_of(e, m->slot)->next;
 	reply->value = bytes_of(body.data, body.len);
 }
 

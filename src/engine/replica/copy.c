@@ -4,7 +4,8 @@
  *
  * Where the log does not reach back to what is here, all of it is thrown away and the slot is
  * copied anew: the log says from which record on it has to be followed, then come the pages, then
- * that record. An entry that is in a page and changes meanwhile is in the log too. */
+ * that record. An entry that is in a page and changes meanwhile is in the log too. Pages and log
+ * both tell what is true now, so a busy slot takes them in turns: else its log would run away. */
 #include <string.h>
 
 #include "engine/replica/replica.h"
@@ -12,6 +13,7 @@
 enum {
 	REST_MS = 5, /* between two pages, at most */
 	MISSES = 2,  /* questions without an answer, then another master is asked */
+	BEHIND_RECORDS = LOG_RECORDS / 4, /* so far behind, the log comes before the next page */
 	REFUSED_PARTS =
 		8, /* who cannot tell is asked again, or the next one, after T_att over this */
 };
@@ -116,6 +118,11 @@ static uint8_t choose_master(const struct engine *e, uint16_t slot, struct copy 
 	return 0;
 }
 
+static bool asks_for_page(struct engine *e, const struct copy *c)
+{
+	return c->state == COPY_PAGING && !place_of(e, c)->behind;
+}
+
 static void ask(struct engine *e, uint32_t ref)
 {
 	struct copy *c = copy_at(e, ref);
@@ -134,7 +141,7 @@ static void ask(struct engine *e, uint32_t ref)
 		c->asked_ns = age_clock_ns(e);
 	}
 	struct msg m = {.slot = slot, .req = c->req};
-	if (c->state == COPY_PAGING) {
+	if (asks_for_page(e, c)) {
 		const struct copy_place *p = place_of(e, c);
 		m.type = MSG_SYNC;
 		m.flags = MSG_COPY;
@@ -331,9 +338,26 @@ static void log_answer(struct engine *e, uint32_t ref, const struct msg *m)
 	if (!take(e, ref, m, &last))
 		return;
 	c->cursor = m->cursor;
-	if (m->flags & MSG_LOG_END)
+	if (c->state == COPY_PAGING)
+		place_of(e, c)->behind = !(m->flags & MSG_LOG_END);
+	else if (m->flags & MSG_LOG_END)
 		whole(e, ref, m->held_ns);
 	ask(e, ref);
+}
+
+/* A master is asked for no more than it has time for: the replica rests twice as long as a page
+ * took. The wheel would make a whole tick of each rest, so shorter ones are saved up. */
+static void rest_and_ask(struct engine *e, uint32_t ref)
+{
+	const struct copy *c = copy_at(e, ref);
+	struct copy_place *p = place_of(e, c);
+	uint64_t rest_ns = p->owed_ns + 2 * (age_clock_ns(e) - c->asked_ns);
+	uint64_t most_ns = REST_MS * NS_PER_MS;
+	p->owed_ns = rest_ns < WHEEL_TICK_NS ? rest_ns : 0;
+	if (rest_ns < WHEEL_TICK_NS)
+		ask(e, ref);
+	else
+		due_at(e, ref, e->now.slow_ns + (rest_ns < most_ns ? rest_ns : most_ns));
 }
 
 static void page_answer(struct engine *e, uint32_t ref, const struct msg *m)
@@ -349,11 +373,10 @@ static void page_answer(struct engine *e, uint32_t ref, const struct msg *m)
 	if (cut)
 		memcpy(p->key, last.key.p, last.key.len);
 	p->cursor = m->cursor;
-	/* A master is asked for no more than it has time for. */
-	uint64_t rest_ns = 2 * (age_clock_ns(e) - c->asked_ns), most_ns = REST_MS * NS_PER_MS;
+	p->behind = m->op_id >= c->cursor + BEHIND_RECORDS;
 	if (m->cursor == 0)
 		c->state = COPY_ASKING;
-	due_at(e, ref, e->now.slow_ns + (rest_ns < most_ns ? rest_ns : most_ns));
+	rest_and_ask(e, ref);
 }
 
 void copy_answer(struct engine *e, uint8_t from, const struct msg *m)
@@ -364,7 +387,7 @@ void copy_answer(struct engine *e, uint8_t from, const struct msg *m)
 	struct copy *c = copy_at(e, ref);
 	if (c->req == 0 || m->req != c->req || from != c->node)
 		return; /* to an older question */
-	bool paging = c->state == COPY_PAGING;
+	bool paging = asks_for_page(e, c);
 	c->req = 0;
 	c->misses = 0;
 	if (paging && m->req_type == MSG_SYNC && m->verdict == VERDICT_SYNC)

@@ -73,7 +73,9 @@ struct copy {
 /* A slot that is copied anew. */
 struct copy_place {
 	bool used;
+	bool behind; /* the slot follows the log to its end before it asks for the next page */
 	uint16_t key_bytes;
+	uint64_t owed_ns;           /* of rest between pages */
 	uint64_t cursor;            /* hash to go on from */
 	uint8_t key[KEY_MAX_BYTES]; /* last key heard of, when a page was cut at its hash */
 };
