@@ -221,6 +221,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_VERIFY_LOCKS_ONLY] = "verify-locks-only",
 	[MUTANT_VERIFY_PUT_OFF] = "verify-put-off",
 	[MUTANT_VERIFY_RENEWED] = "verify-renewed",
+	[MUTANT_VERIFY_AT_END] = "verify-at-end",
 	[MUTANT_PASS_ON_NEVER] = "pass-on-never",
 	[MUTANT_PASS_ON_VERIFIED] = "pass-on-verified",
 	[MUTANT_RESTART_VOTES] = "restart-votes",

@@ -215,6 +215,39 @@ static void outlives_an_overtaken_write(struct fixture *f)
 	fixture_free(f);
 }
 
+/* Master 3 refuses an EXTEND that has overtaken its write, when its copy has @left_ms. Before that
+ * it has refused so many @strangers. */
+static void outlives_a_late_refusal(unsigned left_ms, unsigned strangers)
+{
+	enum { STRANGERS_MS = 2300, WAY_MS = 10 };
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, WAY_MS);
+	fixture_delay(f, 1, 3, MSG_ACCEPT);
+	uint64_t tag = fixture_lock(f, 1, "k", "before", LONG_MS);
+	fixture_run_ms(f, LONG_MS - left_ms - STRANGERS_MS - 2 * WAY_MS);
+	assert_true(fixture_is_ok(f, tag));
+	for (unsigned i = 0; i < strangers; i++)
+		(void)fixture_extend(f, 3, "k", "stranger", LONG_MS);
+	fixture_run_ms(f, STRANGERS_MS);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "before", "holder")), OUT_OK);
+	assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+	fixture_let_go(f);
+	fixture_run_ms(f, left_ms + 100);
+	fixture_crash(f, 1);
+	assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+	fixture_free(f);
+}
+
+/* Danger: the verification would come after T_promise, and the copy runs out before. With two
+ * strangers an earlier verification is still open, and has the timer. */
+static void copy_near_its_end_is_verified_in_time(void **state)
+{
+	(void)state;
+	for (unsigned strangers = 0; strangers <= 2; strangers++)
+		for (unsigned left_ms = 150; left_ms < 2000; left_ms += 131)
+			outlives_a_late_refusal(left_ms, strangers);
+}
+
 static void late_write_ends_no_verification(void **state)
 {
 	(void)state;
@@ -235,29 +268,27 @@ static void writes_put_off_no_verification(void **state)
 	fixture_free(f);
 }
 
-/* The late write comes with SHORTEN, and its lease is shorter than T_promise. Where the end of the
- * copy falls in a slot of the timer wheel depends on the lease. */
+/* The late write comes with SHORTEN, and its lease is too short for a last look. */
 static void renewal_puts_off_no_verification(void **state)
 {
 	(void)state;
-	for (uint32_t ttl_ms = 1500; ttl_ms < 1564; ttl_ms++) {
-		struct fixture *f = fixture_new(3, fixture_one_slot);
-		fixture_lock_ok(f, 2, "k", "before", ttl_ms);
-		for (unsigned i = 0; i < 8; i++) {
-			assert_true(fixture_is_ok(f, fixture_extend(f, 2, "k", "before", ttl_ms)));
-			fixture_run_ms(f, 400);
-		}
-		fixture_delay(f, 1, 3, MSG_ACCEPT);
-		assert_true(renew_from(f, 1, OP_UPDATE, "before", ttl_ms));
-		assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
-		fixture_run_ms(f, 100);
-		fixture_let_go(f);
-		f->way_ms[3][1] = f->way_ms[3][2] = 10;
-		fixture_run_ms(f, ttl_ms + 100);
-		fixture_crash(f, 1);
-		assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
-		fixture_free(f);
+	enum { BRIEF_MS = 100 };
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "before", BRIEF_MS);
+	for (unsigned ms = 0; ms < SHORT_MS; ms += BRIEF_MS / 2) {
+		assert_true(fixture_is_ok(f, fixture_extend(f, 2, "k", "before", BRIEF_MS)));
+		fixture_run_ms(f, BRIEF_MS / 2);
 	}
+	fixture_delay(f, 1, 3, MSG_ACCEPT);
+	assert_true(renew_from(f, 1, OP_UPDATE, "before", BRIEF_MS));
+	assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+	fixture_run_ms(f, BRIEF_MS / 10);
+	fixture_let_go(f);
+	f->way_ms[3][1] = f->way_ms[3][2] = 10;
+	fixture_run_ms(f, BRIEF_MS + BRIEF_MS / 2);
+	fixture_crash(f, 1);
+	assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+	fixture_free(f);
 }
 
 static void promise_keeps_a_reason_to_verify(void **state)
@@ -355,6 +386,7 @@ int main(void)
 		cmocka_unit_test(loser_that_is_ruled_out_makes_room_for_the_winner),
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
+		cmocka_unit_test(copy_near_its_end_is_verified_in_time),
 		cmocka_unit_test(late_write_ends_no_verification),
 		cmocka_unit_test(writes_put_off_no_verification),
 		cmocka_unit_test(renewal_puts_off_no_verification),

@@ -90,6 +90,22 @@ static void test_wheel_never_early_at_the_finest_level(void **state)
 	wheel_validate(&w);
 }
 
+/* From each slot to each other one: within a word of bits, in a later word, and round the end. */
+static void test_wheel_finest_level_reaches_a_second(void **state)
+{
+	(void)state;
+	start(0);
+	for (uint64_t now = 0; now < WHEEL_SLOTS * MS; now += MS) {
+		assert_int_equal(wheel_pop(&w, now), 0);
+		for (uint64_t ahead = MS; ahead < WHEEL_SLOTS * MS; ahead += MS) {
+			arm(1, now + ahead);
+			assert_int_equal(wheel_next_ns(&w), now + ahead);
+			wheel_remove(&w, 1);
+		}
+	}
+	wheel_validate(&w);
+}
+
 static void test_wheel_past_deadlines_come_at_the_next_tick(void **state)
 {
 	(void)state;
@@ -137,8 +153,8 @@ static void test_wheel_rounds_distant_deadlines_down(void **state)
 		uint64_t tick = now / MS * MS, up = (now + ahead + MS - 1) / MS * MS;
 		assert_true(next > tick);
 		assert_true(next <= up || next == tick + MS);
-		if (ahead < 36 * HOUR) /* early by a seventh at most */
-			assert_true(up - tick - (next - tick) <= (up - tick) / 7 || next > up);
+		if (ahead < HOUR) /* early by a fifteenth at most */
+			assert_true(up - tick - (next - tick) <= (up - tick) / 15 || next > up);
 		assert_int_equal(wheel_pop(&w, next - 1), 0);
 		assert_int_equal(wheel_pop(&w, next), 1);
 	}
@@ -151,7 +167,7 @@ static void test_wheel_few_pops_to_a_distant_deadline(void **state)
 	prng_seed(&r, 6);
 	for (unsigned i = 0; i < 3000; i++) {
 		uint64_t now = prng_below(&r, 1000 * HOUR);
-		uint64_t deadline = now + prng_below(&r, 24 * HOUR);
+		uint64_t deadline = now + prng_below(&r, HOUR);
 		start(now);
 		arm(1, deadline);
 		unsigned pops = 0;
@@ -173,7 +189,7 @@ static void test_wheel_beyond_its_reach_comes_early(void **state)
 	arm(1, UINT64_MAX);
 	wheel_validate(&w);
 	uint64_t next = wheel_next_ns(&w);
-	assert_true(next > 36 * HOUR && next < 37 * HOUR);
+	assert_true(next > HOUR && next < 2 * HOUR);
 	assert_int_equal(wheel_pop(&w, next - 1), 0);
 	unsigned pops = 0;
 	assert_int_equal(next_due(next, &pops), 0);
@@ -256,13 +272,13 @@ static void test_wheel_time_going_back_loses_nothing(void **state)
 	arm(2, 200 * MS);
 	unsigned pops = 0;
 	assert_int_not_equal(next_due(200 * MS, &pops), 0);
-	arm(3, 263 * MS); /* as far as the finest level reaches from 200 */
+	arm(3, 1223 * MS); /* as far as the finest level reaches from 200 */
 	assert_int_equal(next_due(100 * MS, &pops), 0);
 	wheel_validate(&w);
 	assert_int_equal(wheel_next_ns(&w), 200 * MS);
 	assert_int_not_equal(next_due(200 * MS, &pops), 0);
-	assert_int_equal(next_due(263 * MS - 1, &pops), 0);
-	assert_int_equal(next_due(263 * MS, &pops), 3);
+	assert_int_equal(next_due(1223 * MS - 1, &pops), 0);
+	assert_int_equal(next_due(1223 * MS, &pops), 3);
 	assert_int_equal(pops, 3);
 	assert_int_equal(w.count, 0);
 }
@@ -325,9 +341,12 @@ static void test_wheel_validate_sees_damage(void **state)
 	w.count++;
 	expect_assert_failure(wheel_validate(&w));
 	w.count--;
-	w.busy[0] = 0;
+	w.busy[0][0] = UINT64_C(1) << 31;
 	expect_assert_failure(wheel_validate(&w));
-	w.busy[0] = UINT64_C(1) << 30;
+	w.busy[0][0] = UINT64_C(1) << 30;
+	w.busy_words[0] = 3;
+	expect_assert_failure(wheel_validate(&w));
+	w.busy_words[0] = 1;
 	wheel_validate(&w);
 	timers[1].link.prev = 3;
 	expect_assert_failure(wheel_validate(&w));
@@ -354,6 +373,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_wheel_empty_has_nothing),
 		cmocka_unit_test(test_wheel_never_early_at_the_finest_level),
+		cmocka_unit_test(test_wheel_finest_level_reaches_a_second),
 		cmocka_unit_test(test_wheel_past_deadlines_come_at_the_next_tick),
 		cmocka_unit_test(test_wheel_put_back_waits_for_a_tick),
 		cmocka_unit_test(test_wheel_rounds_distant_deadlines_down),

@@ -5,10 +5,10 @@
 #include <string.h>
 
 enum {
-	LEVEL_SHIFT = 3, /* each level is 8 times coarser */
+	LEVEL_SHIFT = 6, /* each level is 64 times coarser */
 	SLOT_MASK = WHEEL_SLOTS - 1,
 };
-static_assert(WHEEL_SLOTS == 64, "a busy bit per slot");
+static_assert(WHEEL_WORDS == 16, "a bit of busy_words per word");
 
 static struct wheel_link *link_of(const struct wheel *w, uint32_t ref)
 {
@@ -18,6 +18,21 @@ static struct wheel_link *link_of(const struct wheel *w, uint32_t ref)
 static uint32_t *head_of(struct wheel *w, uint32_t slot)
 {
 	return &w->head[slot / WHEEL_SLOTS][slot % WHEEL_SLOTS];
+}
+
+static void mark_busy(struct wheel *w, uint32_t slot)
+{
+	unsigned level = slot / WHEEL_SLOTS, word = slot / 64 % WHEEL_WORDS;
+	w->busy[level][word] |= UINT64_C(1) << slot % 64;
+	w->busy_words[level] |= (uint16_t)(1U << word);
+}
+
+static void mark_empty(struct wheel *w, uint32_t slot)
+{
+	unsigned level = slot / WHEEL_SLOTS, word = slot / 64 % WHEEL_WORDS;
+	w->busy[level][word] &= ~(UINT64_C(1) << slot % 64);
+	if (w->busy[level][word] == 0)
+		w->busy_words[level] &= (uint16_t)~(1U << word);
 }
 
 void wheel_init(struct wheel *w, void *base, size_t unit, size_t offset, uint64_t now_ns)
@@ -30,7 +45,7 @@ void wheel_init(struct wheel *w, void *base, size_t unit, size_t offset, uint64_
 }
 
 /* The finest level that reaches the deadline. Its slot begins after w->tick: whatever the finer
- * level did not reach is at least 7 slots away on this one. So an entry put back from a pop never
+ * level did not reach is at least 15 slots away on this one. So an entry put back from a pop never
  * comes out again at the same tick, and each time it is put back it gets to a finer level. */
 static uint32_t choose_slot(const struct wheel *w, uint64_t deadline_ns)
 {
@@ -59,8 +74,9 @@ void wheel_add(struct wheel *w, uint32_t ref, uint64_t deadline_ns)
 	link->prev = WHEEL_HEAD | slot;
 	if (link->next != 0)
 		link_of(w, link->next)->prev = ref;
+	else
+		mark_busy(w, slot);
 	*head = ref;
-	w->busy[slot / WHEEL_SLOTS] |= UINT64_C(1) << slot % WHEEL_SLOTS;
 	w->count++;
 }
 
@@ -75,7 +91,7 @@ void wheel_remove(struct wheel *w, uint32_t ref)
 		uint32_t slot = link->prev & ~WHEEL_HEAD;
 		*head_of(w, slot) = link->next;
 		if (link->next == 0)
-			w->busy[slot / WHEEL_SLOTS] &= ~(UINT64_C(1) << slot % WHEEL_SLOTS);
+			mark_empty(w, slot);
 	} else {
 		link_of(w, link->prev)->next = link->next;
 	}
@@ -107,19 +123,27 @@ struct nearest {
 	uint32_t slot;
 };
 
-/* Busy slots of a level lie at most 63 behind that of w->tick, so turning the bits makes the
- * lowest one the nearest. */
+/* Count the slots from @from up to the next busy one, round the end of the level. It has one. */
+static unsigned slots_to_busy(const struct wheel *w, unsigned level, unsigned from)
+{
+	unsigned word = from / 64;
+	uint64_t rest = w->busy[level][word] >> from % 64;
+	if (rest != 0)
+		return (unsigned)__builtin_ctzll(rest);
+	uint32_t twice = w->busy_words[level] * (UINT32_C(1) << WHEEL_WORDS | 1);
+	word += 1 + (unsigned)__builtin_ctz(twice >> (word + 1));
+	return word * 64 + (unsigned)__builtin_ctzll(w->busy[level][word % WHEEL_WORDS]) - from;
+}
+
+/* Busy slots of a level lie less than one lap behind that of w->tick. */
 static struct nearest find_nearest(const struct wheel *w)
 {
 	struct nearest found = {.tick = UINT64_MAX};
 	for (unsigned level = 0, shift = 0; level < WHEEL_LEVELS; level++, shift += LEVEL_SHIFT) {
-		uint64_t busy = w->busy[level];
-		if (busy == 0)
+		if (w->busy_words[level] == 0)
 			continue;
 		uint64_t here = w->tick >> shift;
-		unsigned turn = here & SLOT_MASK;
-		uint64_t turned = busy >> turn | busy << (-turn & SLOT_MASK);
-		uint64_t number = here + (unsigned)__builtin_ctzll(turned);
+		uint64_t number = here + slots_to_busy(w, level, here & SLOT_MASK);
 		if (number << shift < found.tick) {
 			found.tick = number << shift;
 			found.slot = level * WHEEL_SLOTS + (uint32_t)(number & SLOT_MASK);
@@ -151,21 +175,22 @@ uint64_t wheel_next_ns(const struct wheel *w)
 	return tick > UINT64_MAX / WHEEL_TICK_NS ? UINT64_MAX : tick * WHEEL_TICK_NS;
 }
 
-/* Returns how many entries the level has. */
-static uint64_t validate_level(const struct wheel *w, unsigned level)
+/* Returns how many entries the slots of one word of busy have. */
+static uint64_t validate_word(const struct wheel *w, unsigned level, unsigned word)
 {
-	static const uint32_t empty[WHEEL_SLOTS];
-	if (w->busy[level] == 0 && memcmp(w->head[level], empty, sizeof empty) == 0)
+	static const uint32_t empty[64];
+	uint64_t busy = w->busy[level][word], count = 0;
+	CHECK((w->busy_words[level] >> word & 1) == (busy != 0));
+	if (busy == 0 && memcmp(&w->head[level][(size_t)word * 64], empty, sizeof empty) == 0)
 		return 0;
-	uint64_t count = 0;
 	unsigned shift = level * LEVEL_SHIFT;
-	for (uint32_t slot = level * WHEEL_SLOTS; slot < (level + 1) * WHEEL_SLOTS; slot++) {
-		uint32_t ref = w->head[level][slot % WHEEL_SLOTS];
-		CHECK((w->busy[level] >> slot % WHEEL_SLOTS & 1) == (ref != 0));
+	for (uint32_t slot = word * 64; slot < (word + 1) * 64; slot++) {
+		uint32_t ref = w->head[level][slot];
+		CHECK((busy >> slot % 64 & 1) == (ref != 0));
 		/* A slot already begun holds something only while it is being emptied. */
-		bool begun = ((w->tick >> shift) & SLOT_MASK) == slot % WHEEL_SLOTS;
+		bool begun = ((w->tick >> shift) & SLOT_MASK) == slot;
 		CHECK(ref == 0 || !begun || w->tick >> shift << shift == w->tick);
-		uint32_t prev = WHEEL_HEAD | slot;
+		uint32_t prev = WHEEL_HEAD | (level * WHEEL_SLOTS + slot);
 		for (; ref != 0; ref = link_of(w, ref)->next) {
 			CHECK(ref < WHEEL_HEAD);
 			CHECK(link_of(w, ref)->prev == prev);
@@ -180,6 +205,7 @@ void wheel_validate(const struct wheel *w)
 {
 	uint64_t count = 0;
 	for (unsigned level = 0; level < WHEEL_LEVELS; level++)
-		count += validate_level(w, level);
+		for (unsigned word = 0; word < WHEEL_WORDS; word++)
+			count += validate_word(w, level, word);
 	CHECK(count == w->count);
 }

@@ -1,7 +1,8 @@
-/* Hierarchical timer wheel without cascades: 8 levels of 64 slots, 1 ms at the finest, each level
- * 8 times coarser. An entry sits in the slot first chosen, rounded down, so it comes out at its
- * deadline (rounded up to a tick) or early; the owner compares the real deadline and puts it back
- * (lazy re-arm: extending a deadline needs no move at all).
+/* Hierarchical timer wheel without cascades: 3 levels of 1,024 slots, 1 ms at the finest, each
+ * level 64 times coarser. An entry sits in the slot first chosen, rounded down, so it comes out at
+ * its deadline (rounded up to a tick) or early; the owner compares the real deadline and puts it
+ * back (lazy re-arm: extending a deadline needs no move at all). Each time an entry comes out early
+ * its cache line is fetched in vain, so the levels are few and wide.
  *
  * Entries are named by 32-bit references below 2^31 and hold a struct wheel_link at a fixed offset:
  * link of ref = base + ref * unit + offset. O(1) add and remove; no allocation.
@@ -13,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { WHEEL_LEVELS = 8, WHEEL_SLOTS = 64 };
+enum { WHEEL_LEVELS = 3, WHEEL_SLOTS = 1024, WHEEL_WORDS = WHEEL_SLOTS / 64 };
 #define WHEEL_TICK_NS UINT64_C(1000000)
 #define WHEEL_HEAD    UINT32_C(0x80000000)
 
@@ -27,13 +28,14 @@ struct wheel {
 	size_t unit, offset;
 	uint64_t tick; /* being looked at: new entries come out after it */
 	uint64_t count;
-	uint64_t busy[WHEEL_LEVELS]; /* a bit per non-empty slot */
+	uint16_t busy_words[WHEEL_LEVELS];        /* a bit per word of busy that is not 0 */
+	uint64_t busy[WHEEL_LEVELS][WHEEL_WORDS]; /* a bit per non-empty slot */
 	uint32_t head[WHEEL_LEVELS][WHEEL_SLOTS];
 };
 
 void wheel_init(struct wheel *w, void *base, size_t unit, size_t offset, uint64_t now_ns);
 /* @ref must not be in the wheel. A deadline in the past comes out at the next tick. Deadlines
- * beyond the reach of the wheel (63 * 8^7 ms, over 36 hours) come out early, like all. */
+ * beyond the reach of the wheel (1,023 * 64^2 ms, some 70 minutes) come out early, like all. */
 void wheel_add(struct wheel *w, uint32_t ref, uint64_t deadline_ns);
 /* Take @ref out; nothing happens when it is not in. */
 void wheel_remove(struct wheel *w, uint32_t ref);

@@ -8,7 +8,8 @@ static uint64_t look_later_ns(const struct engine *e, const struct lease *l, uin
 	uint64_t later_ns = e->now.slow_ns + e->attempt_ns;
 	if (e->now.slow_ns >= l->end_ns)
 		return slot_is_settled(e, slot) ? e->now.slow_ns + WHEEL_TICK_NS : later_ns;
-	return lease_is_asked_about(l) && later_ns < l->end_ns ? later_ns : l->end_ns;
+	uint64_t last_ns = lease_last_look_ns(e, l);
+	return lease_is_asked_about(l) && later_ns < last_ns ? later_ns : last_ns;
 }
 
 /* An entry that the wheel has brought up. */
@@ -43,7 +44,7 @@ static void lease_due(struct engine *e, struct due due)
 		lease_end(e, due.hash, ref);
 		return;
 	}
-	uint64_t next_ns = l->end_ns;
+	uint64_t next_ns = lease_last_look_ns(e, l);
 	bool shadow = (l->flags & LEASE_IN_DOUBT) != 0;
 	uint64_t held_ns = lease_held_ns(l, &e->now);
 	bool old = shadow || held_ns >= e->promise_ns;

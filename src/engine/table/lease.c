@@ -223,13 +223,20 @@ uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 	return ref;
 }
 
+uint64_t lease_last_look_ns(const struct engine *e, const struct lease *l)
+{
+	uint64_t answers_ns = e->attempt_ns / LAST_LOOK_PARTS;
+	bool asks = (l->flags & LEASE_VERIFY) && e->now.slow_ns + answers_ns < l->end_ns;
+	return asks ? l->end_ns - answers_ns : l->end_ns;
+}
+
 void lease_rearm(struct engine *e, uint32_t ref)
 {
 	const struct lease *l = lease_at(e, ref);
-	uint64_t ask_ns = e->now.slow_ns + e->promise_ns;
-	bool soon = l->end_ns < ask_ns && !(l->flags & LEASE_IN_REPAIR);
+	uint64_t ask_ns = e->now.slow_ns + e->promise_ns, last_ns = lease_last_look_ns(e, l);
+	bool soon = last_ns < ask_ns && !(l->flags & LEASE_IN_REPAIR);
 	wheel_remove(&e->table.wheel, ref);
-	wheel_add(&e->table.wheel, ref, soon ? l->end_ns : ask_ns);
+	wheel_add(&e->table.wheel, ref, soon ? last_ns : ask_ns);
 }
 
 void promise_drop_answers(struct engine *e, struct lease *l)

@@ -77,7 +77,10 @@ void lease_raise_maxn(struct engine *e, uint32_t ref, uint64_t n);
 uint64_t free_maxn(const struct engine *e, uint64_t hash);
 /* Set and clear flags, and keep the counts. */
 void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear);
-/* Look at the entry again after T_promise, or at its end if that is earlier. */
+/* The latest time to look at an entry: its end. A verification has to ask a moment before, for the
+ * answers may bring a later end. */
+uint64_t lease_last_look_ns(const struct engine *e, const struct lease *l);
+/* Look at the entry again after T_promise, or at its last look if that is earlier. */
 void lease_rearm(struct engine *e, uint32_t ref);
 
 /* Read the next entry of a peer's report or log; false: it is malformed. A faulty peer must not

@@ -13,7 +13,10 @@ uint64_t print_question(const struct engine *asker, uint64_t req)
 /* Which entry is in which list follows from the entries, when there are as few as here. */
 static void print_wheel(struct print *p, const struct wheel *w)
 {
-	PRINT_FIELDS(p, w, tick, busy);
+	PRINT_FIELDS(p, w, tick, busy_words);
+	for (unsigned level = 0; level < WHEEL_LEVELS; level++)
+		for (unsigned left = w->busy_words[level]; left != 0; left &= left - 1)
+			print_word(p, w->busy[level][__builtin_ctz(left)]);
 }
 
 static void print_entry(struct print *p, const struct engine *e, const struct lease *l)

@@ -14,7 +14,6 @@ LIMITS = {
     "base/limits.h": {"KEY_MAX_BYTES": 16, "VALUE_MAX_BYTES": 64, "MASTERS_MAX": 8, "REPLICAS_MAX": 2, "NODE_ID_MAX": 9,
                       "SLOTS_MAX": 8},
     "engine/memory/map.h": {"MAP_SEGMENT_GROUPS": 2},
-    "engine/memory/wheel.h": {"WHEEL_LEVELS": 4},
     "engine/state/recovery.h": {"PROBES_MAX": 4, "SLOT_JOBS": 4},
     "engine/state/releases.h": {"RELEASES_NOTED": 16},
     "engine/state/replica.h": {"LOG_RECORDS": 64, "COPY_ENTRIES": 8},

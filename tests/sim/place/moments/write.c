@@ -145,7 +145,7 @@ const struct scenario write_moments[] = {
 		.ms = 8400, .far = 2, .faults_from_ms = 7125, .faults_ms = 7170,
 		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 7000, .keeps = true, .exact = true,
 		.acts = ACTS{{0, OPERATOR, DELAY, 1, 300, .leaves = N(2) | N(3)}, {1, B, READ, 1},
-			{390, A, LOCK, 3, 1000}, {400, A, EXTEND, 3, 6800}, {7011, A, UPDATE, 3},
+			{390, A, LOCK, 3, 1000}, {400, A, EXTEND, 3, 6795}, {7011, A, UPDATE, 3},
 			{7014, OPERATOR, UNPOWER, 3, 1300}, {7125, A, EXTEND, 1, 200}, {0}}},
 	{"two-extends",
 		"two clients extend a shared lock at once, after a master has died in the middle "
