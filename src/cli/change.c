@@ -416,36 +416,54 @@ static void await_answer(struct locker_client *c, struct outcome *outcome,
 	reply_free(&r);
 }
 
-/* The first replica that is there and has no copy of all yet; NULL: none. */
-static const struct node_view *copying(const struct cluster_view *c)
+/* Put the replicas that are there and have no copy of all yet into @ret. Returns their number. */
+static unsigned find_copying(
+	const struct cluster_view *c, const struct node_view *ret[REPLICAS_MAX])
 {
+	unsigned found = 0;
+
 	for (uint8_t i = 0; i < c->n_replicas; i++) {
 		const struct node_view *n = cluster_view_find(c, c->replicas[i]);
 
 		if (n && !is_down(c, n->id) && n->slots_in_sync >= 0 && n->slots_in_sync < c->slots)
-			return n;
+			ret[found++] = n;
 	}
-	return NULL;
+	return found;
 }
 
-/* OK speaks of the masters. Replicas may still copy, which is worth waiting for but no failure. */
+/* OK speaks of the masters. Replicas may still copy, which is worth waiting for but no failure.
+ * Only more slots than ever before count as progress: a busy slot may be copied again and again. */
 static void await_replicas(struct locker_client *watch, struct reply *r, struct progress *p)
 {
 	static struct cluster_view c;
+	const struct node_view *copying[REPLICAS_MAX];
+	int64_t most_slots[NODE_ID_MAX + 1] = {};
 	char text[NODES_TEXT_MAX_BYTES + 1];
-	int64_t left_ms = PATIENCE_MS, slots = -1;
-	const struct node_view *n;
+	unsigned n = 0;
 
-	while (left_ms > 0 && ask_nodes(watch, r, &c) && (n = copying(&c))) {
-		left_ms = n->slots_in_sync == slots ? left_ms - POLL_MS : PATIENCE_MS;
-		slots = n->slots_in_sync;
+	for (int64_t left_ms = PATIENCE_MS; left_ms > 0; left_ms -= POLL_MS) {
+		n = ask_nodes(watch, r, &c) ? find_copying(&c, copying) : 0;
+		if (n == 0)
+			break;
+		for (unsigned i = 0; i < n; i++) {
+			if (copying[i]->slots_in_sync > most_slots[copying[i]->id]) {
+				most_slots[copying[i]->id] = copying[i]->slots_in_sync;
+				left_ms = PATIENCE_MS + POLL_MS;
+			}
+		}
 		snprintf(text, sizeof text,
-			"replica %u has copied %" PRId64 " of %" PRId64 " slots", n->id,
-			n->slots_in_sync, c.slots);
+			"replica %u has copied %" PRId64 " of %" PRId64 " slots", copying[0]->id,
+			copying[0]->slots_in_sync, c.slots);
 		show(p, 0, 0, text);
 		(void)usleep(POLL_MS * 1000);
 	}
 	clear_bar(p);
+	for (unsigned i = 0; i < n; i++)
+		fprintf(stderr,
+			"locker: warning: replica %u has copied %" PRId64 " of %" PRId64
+			" slots, and has finished no further one in %d s. It goes on: see locker "
+			"nodes\n",
+			copying[i]->id, copying[i]->slots_in_sync, c.slots, PATIENCE_MS / 1000);
 }
 
 static enum status report_end(const struct options *o, struct locker_client *watch, struct reply *r)

@@ -45,6 +45,7 @@ foreach t : [
     ['single_faults', 360, true],
     ['bad_input', 360, true],
     ['cli', 360, true],
+    ['cli_replicas', 360, true],
     ['scarce', 360, true],
     ['failures', 360, true],
     ['addresses', 360, true],
