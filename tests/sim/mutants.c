@@ -222,6 +222,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_VERIFY_PUT_OFF] = "verify-put-off",
 	[MUTANT_VERIFY_RENEWED] = "verify-renewed",
 	[MUTANT_VERIFY_AT_END] = "verify-at-end",
+	[MUTANT_VERIFY_LEARNING] = "verify-learning",
 	[MUTANT_PASS_ON_NEVER] = "pass-on-never",
 	[MUTANT_PASS_ON_VERIFIED] = "pass-on-verified",
 	[MUTANT_RESTART_VOTES] = "restart-votes",

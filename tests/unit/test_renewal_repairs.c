@@ -248,6 +248,36 @@ static void copy_near_its_end_is_verified_in_time(void **state)
 			outlives_a_late_refusal(left_ms, strangers);
 }
 
+/* A verification is due at master 3 while the masters change. The reports come before a renewal
+ * that master 3 misses. Danger: the verification is put off by T_att, beyond the end of the copy.
+ */
+static void verification_outlasts_a_change_of_the_masters(void **state)
+{
+	(void)state;
+	enum { PROMISE_MS = 2000, LEFT_MS = 700, MOMENT_MS = 100 };
+	struct fixture *f = fixture_new(4, fixture_one_slot);
+	struct engine_members members = fixture_members(f, 1);
+	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
+	fixture_run_ms(f, LONG_MS - LEFT_MS - PROMISE_MS);
+	(void)fixture_extend(f, 1, "k", "stranger", LONG_MS);
+	fixture_run_ms(f, PROMISE_MS - MOMENT_MS);
+	fixture_delay(f, 3, 0, MSG_SYNC);
+	members = fixture_next(&members, 0, 4);
+	fixture_config_all(f, &members);
+	fixture_run_ms(f, 2 * MOMENT_MS);
+	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
+	fixture_let_go(f);
+	fixture_until_in_sync(f, &members);
+	fixture_run_ms(f, 3 * MOMENT_MS);
+	fixture_lose(f, 1, 3, MSG_EXTEND);
+	assert_true(renew(f, 1, OP_EXTEND, LONG_MS));
+	fixture_let_go(f);
+	fixture_run_ms(f, LEFT_MS);
+	fixture_crash(f, 1);
+	assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+	fixture_free(f);
+}
+
 static void late_write_ends_no_verification(void **state)
 {
 	(void)state;
@@ -387,6 +417,7 @@ int main(void)
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
 		cmocka_unit_test(copy_near_its_end_is_verified_in_time),
+		cmocka_unit_test(verification_outlasts_a_change_of_the_masters),
 		cmocka_unit_test(late_write_ends_no_verification),
 		cmocka_unit_test(writes_put_off_no_verification),
 		cmocka_unit_test(renewal_puts_off_no_verification),
