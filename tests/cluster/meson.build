@@ -82,6 +82,7 @@ foreach t : [
     ['examples', 360, true],
     ['embedded', 360, true],
     ['upgrade_check', 600, true],
+    ['upgrade_replicas', 600, true],
     ['upgrade', 600, false],
     ['tls_nodes', 600, false, ['UnderLoad'], not openssl.found()],
     ['tls_clients', 360, false, ['Floods'], not openssl.found()],
