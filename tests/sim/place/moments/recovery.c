@@ -352,4 +352,11 @@ const struct scenario recovery_moments[] = {
 		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000, .exact = true,
 		.acts = ACTS{{0, A, LOCK, 1, 4000}, {1100, OPERATOR, SETNODES, 1, .joins = N(2)},
 			{1550, B, WAITFOR, 2}, {0}}},
+	{"silent-slots", "the same for a fourth master, which one of the others does not hear",
+		.ms = 2600, .nodes = 4, .slots = 8, .delay_ms = 40, .membership = true,
+		.faults_from_ms = 1898, .faults_ms = 1902, .attempt_ms = SERVER_ATTEMPT_MS,
+		.max_lease_ms = 4000, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 1, 4000}, {1100, OPERATOR, SETNODES, 1, .joins = N(4)},
+			{1335, OPERATOR_2, DROP, 4, 1200, .leaves = N(3) | N(5)},
+			{1340, C, READ, 4}, {1980, B, WAITFOR, 4}, {0}}},
 	{0}};
