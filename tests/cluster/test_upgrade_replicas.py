@@ -81,7 +81,7 @@ class Replicas(TestCase):
         self.assert_replica_follows()
 
     def assert_replica_follows(self) -> None:
-        """Locks change while it copies, and once more when it only follows the log."""
+        """Locks change until it has a copy, which may be at once, and again when it follows the log."""
         def copies_while_locks_change() -> bool:
             self.locks.change_some()
             return has_copy(self.replica)
