@@ -250,7 +250,9 @@ enum mutant {
 	MUTANT_VERIFY_RENEWED,    /* so does a renewal with SHORTEN */
 	MUTANT_VERIFY_AT_END,     /* a copy with less than T_promise left ends unverified */
 	MUTANT_VERIFY_LEARNING,   /* so does one whose turn comes while its slot is being learnt */
-	MUTANT_PASS_ON_NEVER,     /* the promise of a coordinator that died stays where it is */
+	MUTANT_VERIFY_PROMISE_LATE, /* or one that was a promise when it got its reason */
+	MUTANT_VERIFY_CROWDED,      /* or one that finds no probe at its last look */
+	MUTANT_PASS_ON_NEVER,       /* the promise of a coordinator that died stays where it is */
 	MUTANT_PASS_ON_VERIFIED, /* a master that verifies a young lock does not pass its vote on */
 	/* restart, 2.8 */
 	MUTANT_RESTART_VOTES,        /* a restarted master votes at once, with nothing */

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -248,13 +249,90 @@ static void copy_near_its_end_is_verified_in_time(void **state)
 			outlives_a_late_refusal(left_ms, strangers);
 }
 
+/* The same, but master 3 has only a promise until the late write: no CONFIRM reaches it. Danger:
+ * the timer of a promise stands at its end, and stays there. */
+static void promise_near_its_end_is_verified_in_time(void **state)
+{
+	(void)state;
+	enum { LEASE_MS = 9900, LEFT_MS = 700 };
+	for (unsigned phase_ms = 0; phase_ms < 64; phase_ms += 7) { /* of the wheel */
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_move_apart(f, 10);
+		fixture_run_ms(f, phase_ms);
+		fixture_lose(f, 1, 3, MSG_CONFIRM);
+		fixture_delay(f, 1, 3, MSG_ACCEPT);
+		(void)fixture_lock(f, 1, "k", "before", LEASE_MS);
+		fixture_run_ms(f, LEASE_MS - LEFT_MS);
+		assert_int_equal(fixture_stats(f, 3).promises, 1);
+		assert_int_equal(
+			fixture_await(f, fixture_update(f, 1, "k", "before", "holder")), OUT_OK);
+		assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+		fixture_let_go(f);
+		fixture_run_ms(f, LEFT_MS + 100);
+		fixture_crash(f, 1);
+		assert_true(renew(f, 2, OP_EXTEND, LONG_MS));
+		fixture_free(f);
+	}
+}
+
+enum { CROWD = 2000 }; /* a thread has 1,024 probes */
+
+static void room_for_a_crowd(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	cfg->max_ops = cfg->max_leases = 2 * CROWD;
+}
+
+/* Ask node @id the same about each key of the crowd, within 20 ms. All must succeed. */
+static void ask_for_crowd(struct fixture *f, unsigned id, struct op_request request)
+{
+	char key[FIXTURE_KEY_BYTES];
+	f->n_results = 0;
+	for (unsigned i = 0; i < CROWD; i++) {
+		(void)snprintf(key, sizeof key, "k%u", i);
+		request.key = bytes_str(key);
+		(void)fixture_op(f, id, request);
+		if (i % (CROWD / 20) == 0)
+			fixture_run_ms(f, 1);
+	}
+	fixture_run_ms(f, 80);
+	assert_int_equal(f->n_results, CROWD);
+	for (unsigned i = 0; i < CROWD; i++)
+		assert_int_equal(f->results[i].r.outcome, OUT_OK);
+}
+
+/* Danger: a copy that finds no probe at its last look would try again only after its end. */
+static void crowd_near_its_end_is_verified_in_time(void **state)
+{
+	(void)state;
+	enum { LEFT_MS = 1500 };
+	struct bytes before = bytes_str("before"), holder = bytes_str("holder");
+	struct op_request extend = {
+		.kind = OP_EXTEND, .value = holder, .ttl_ms = LONG_MS, .has_ttl = true};
+	struct fixture *f = fixture_new(3, room_for_a_crowd);
+	fixture_move_apart(f, 10);
+	ask_for_crowd(f, 1,
+		(struct op_request){
+			.kind = OP_LOCK, .value = before, .ttl_ms = LONG_MS, .has_ttl = true});
+	fixture_run_ms(f, LONG_MS - LEFT_MS);
+	fixture_delay(f, 1, 3, MSG_ACCEPT);
+	ask_for_crowd(
+		f, 1, (struct op_request){.kind = OP_UPDATE, .value = before, .new_value = holder});
+	ask_for_crowd(f, 2, extend);
+	fixture_let_go(f);
+	fixture_run_ms(f, LEFT_MS);
+	fixture_crash(f, 1);
+	ask_for_crowd(f, 2, extend);
+	fixture_free(f);
+}
+
 /* A verification is due at master 3 while the masters change. The reports come before a renewal
  * that master 3 misses. Danger: the verification is put off by T_att, beyond the end of the copy.
  */
 static void verification_outlasts_a_change_of_the_masters(void **state)
 {
 	(void)state;
-	enum { PROMISE_MS = 2000, LEFT_MS = 700, MOMENT_MS = 100 };
+	enum { PROMISE_MS = 2000, LEFT_MS = 700, MOMENT_MS = 100, COMPARED_MS = 300 };
 	struct fixture *f = fixture_new(4, fixture_one_slot);
 	struct engine_members members = fixture_members(f, 1);
 	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
@@ -264,11 +342,11 @@ static void verification_outlasts_a_change_of_the_masters(void **state)
 	fixture_delay(f, 3, 0, MSG_SYNC);
 	members = fixture_next(&members, 0, 4);
 	fixture_config_all(f, &members);
-	fixture_run_ms(f, 2 * MOMENT_MS);
+	fixture_run_ms(f, MOMENT_MS + MOMENT_MS);
 	assert_int_equal(fixture_stats(f, 3).slots_voting, 0);
 	fixture_let_go(f);
 	fixture_until_in_sync(f, &members);
-	fixture_run_ms(f, 3 * MOMENT_MS);
+	fixture_run_ms(f, COMPARED_MS);
 	fixture_lose(f, 1, 3, MSG_EXTEND);
 	assert_true(renew(f, 1, OP_EXTEND, LONG_MS));
 	fixture_let_go(f);
@@ -417,6 +495,8 @@ int main(void)
 		cmocka_unit_test(extend_by_token_keeps_no_loser_alive),
 		cmocka_unit_test(copy_that_missed_a_write_does_not_run_out),
 		cmocka_unit_test(copy_near_its_end_is_verified_in_time),
+		cmocka_unit_test(promise_near_its_end_is_verified_in_time),
+		cmocka_unit_test(crowd_near_its_end_is_verified_in_time),
 		cmocka_unit_test(verification_outlasts_a_change_of_the_masters),
 		cmocka_unit_test(late_write_ends_no_verification),
 		cmocka_unit_test(writes_put_off_no_verification),

@@ -53,12 +53,16 @@ void promises_forget_answers(struct engine *e)
 	}
 }
 
-/* Entries come due in bursts, and would again after T_promise. */
+/* Entries come due in bursts, and would again after T_promise. An entry near its end keeps half of
+ * its time for the answers. */
 static void wait_for_probe(struct engine *e, uint32_t ref)
 {
-	uint64_t due_ns = e->now.slow_ns + prng_below(&e->prng, e->attempt_ns / 2);
-	if (due_ns >= lease_at(e, ref)->end_ns)
+	uint64_t end_ns = lease_at(e, ref)->end_ns;
+	if (e->now.slow_ns + WHEEL_TICK_NS >= end_ns)
 		return;
+	uint64_t left_ns = end_ns - e->now.slow_ns;
+	uint64_t within_ns = (left_ns < e->attempt_ns ? left_ns : e->attempt_ns) / 2;
+	uint64_t due_ns = e->now.slow_ns + prng_below(&e->prng, within_ns);
 	wheel_remove(&e->table.wheel, ref);
 	wheel_add(&e->table.wheel, ref, due_ns + WHEEL_TICK_NS);
 }
