@@ -31,24 +31,38 @@ class Locks:
             return
         before, token = self.held.pop(key)
         if self.random.random() < 0.5:
-            Keeper.insist(client, "RELEASE", key, before, "TOKEN", token)
+            reply = Keeper.insist(client, "RELEASE", key, before, "TOKEN", token)
         else:
-            Keeper.insist(client, "UPDATE", key, before, value, "TOKEN", token)
+            reply = Keeper.insist(client, "UPDATE", key, before, value, "TOKEN", token)
             self.held[key] = value, token
+        if isinstance(reply, RespError) and reply.word != "NOTOWNER":  # that follows a write whose answer was UNKNOWN
+            raise AssertionError(f"the holder of {key} hears {reply.text}")
 
     def change_some(self) -> None:
         with self.node.client() as client:
             for key in self.random.sample(self.keys, CHANGES):
                 self.change(client, key)
 
-    def wrong_at(self, replica: Node) -> list[str]:
-        """The keys that @replica shows otherwise, or not yet."""
+    def reach_all(self, masters: list[Node]) -> bool:
+        """Do all show each lock? If not, those locks change once more.
+
+        A master of the release repairs no lock that is not renewed, such as one that came while it raised its ceiling.
+        Its replica would lack that lock, and the next restart would lose it.
+        """
+        missed = sorted({key for master in masters for key in self.wrong_at(master)})
+        with self.node.client() as client:
+            for key in missed:
+                self.change(client, key)
+        return not missed
+
+    def wrong_at(self, node: Node) -> list[str]:
+        """The keys that @node shows otherwise, or not yet."""
         def shown(reply: object) -> object:
             if reply is None or isinstance(reply, RespError):
                 return reply
             return as_map(reply)[b"value"], as_map(reply)[b"token"]
         wrong: list[str] = []
-        with replica.client() as client:
+        with node.client() as client:
             for at in range(0, KEYS, 500):
                 keys = self.keys[at:at + 500]
                 replies = client.pipeline([("HOLDER", key) for key in keys])
@@ -87,6 +101,7 @@ class Replicas(TestCase):
             return has_copy(self.replica)
         eventually(copies_while_locks_change, "the replica has a copy", 60, 0)
         self.locks.change_some()
+        eventually(lambda: self.locks.reach_all(self.cluster.founders), "all masters have all locks", 60)
         eventually(lambda: not self.locks.wrong_at(self.replica), "the replica shows all values and tokens", 30, 0.2)
 
     def restart(self, node: Node, program: str | None) -> None:
