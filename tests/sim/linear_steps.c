@@ -88,7 +88,8 @@ static bool misses_a_late_vote(const struct world *w, const struct record *r)
 		return false;
 	bool is_short = false;
 	for (const struct record *o = w->history.record; o < r; o++) {
-		if (o->outcome != OUT_OK || o->key != r->key)
+		if (o->outcome != OUT_OK || o->key != r->key ||
+			client_first_value(o->value) != client_first_value(r->value))
 			continue;
 		if (o->end < r->begin && o->until > r->end)
 			return false;

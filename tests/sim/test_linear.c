@@ -146,6 +146,14 @@ static void not_found_after_an_extension(bool bad)
 		op(OP_UPDATE, 1, OUT_NOTFOUND, 0);
 }
 
+/* Danger: the judge takes the long lease of the lock before for that of the short one. */
+static void not_found_after_a_released_lock(bool bad)
+{
+	op(OP_LOCK, 2, OUT_OK, 5);
+	op(OP_RELEASE, 2, OUT_OK, 5);
+	not_found_beside_an_extension(bad);
+}
+
 static void release_of_no_lock(bool bad)
 {
 	op(OP_LOCK, 1, OUT_OK, 5)->until = 0;
@@ -266,6 +274,7 @@ int main(void)
 		TWINS(not_found_and_then_read),
 		TWINS(not_found_beside_an_extension),
 		TWINS(not_found_after_an_extension),
+		TWINS(not_found_after_a_released_lock),
 		TWINS(release_of_no_lock),
 		TWINS(invented_value),
 		TWINS(value_of_the_instance_before),
