@@ -35,7 +35,7 @@ static struct probe *probe_of(struct engine *e, struct lease *l, uint32_t ref)
 	p->uid = lease_uid(l);
 	p->lease = ref;
 	p->good = p->holds = 0;
-	p->round = (p->round + 1) & 0xfffff;
+	p->round = (p->round + 1) & PROBE_ROUND_MASK;
 	return p;
 }
 
@@ -49,7 +49,7 @@ void promises_forget_answers(struct engine *e)
 {
 	for (uint32_t i = 0; i < PROBES_MAX; i++) {
 		e->recovery.probes[i].good = e->recovery.probes[i].holds = 0;
-		e->recovery.probes[i].round = (e->recovery.probes[i].round + 1) & 0xfffff;
+		e->recovery.probes[i].round = (e->recovery.probes[i].round + 1) & PROBE_ROUND_MASK;
 	}
 }
 
@@ -65,6 +65,13 @@ static void wait_for_probe(struct engine *e, uint32_t ref)
 	uint64_t due_ns = e->now.slow_ns + prng_below(&e->prng, within_ns);
 	wheel_remove(&e->table.wheel, ref);
 	wheel_add(&e->table.wheel, ref, due_ns + WHEEL_TICK_NS);
+}
+
+static uint64_t question_req(const struct engine *e, const struct probe *p)
+{
+	uint64_t now_ms = e->now.slow_ns / NS_PER_MS & PROBE_TIME_MASK;
+	return PROBE_REQ | now_ms << PROBE_TIME_SHIFT | (uint64_t)p->round << PROBE_ROUND_SHIFT |
+	       (uint64_t)(p - e->recovery.probes);
 }
 
 /* False: no probe is free, and the entry comes due again soon. If none is likely to be free by
@@ -88,11 +95,10 @@ static bool ask_fellows(struct engine *e, uint32_t ref)
 		.slot = slot_of(e, hash),
 		.key = lease_key(l),
 		.n = young ? 0 : l->token,
-		.req = PROBE_REQ | (uint64_t)p->round << 16 | (uint64_t)(p - e->recovery.probes),
+		.req = question_req(e, p),
 	};
 	if (lease_is_visible(l) && version_cmp(lease_pb(e, l), lease_vb(e, l)) > 0)
 		m.b = lease_pb(e, l);
-	p->asked_ns = e->now.slow_ns;
 	send_masters(e, (uint16_t)(e->masters.links_up & ~p->good), &m);
 	return true;
 }
@@ -212,7 +218,7 @@ void promise_due(struct engine *e, uint32_t ref)
 		(void)ask_fellows(e, ref); /* granted long ago: its coordinator knows no more */
 		return;
 	}
-	/* The second time round the coordinator was silent for a whole T_promise. */
+	/* The second time round the coordinator was silent for T_promise, or to the last look. */
 	if ((l->flags & LEASE_ASKED) && !ask_fellows(e, ref))
 		return;
 	l->flags |= LEASE_ASKED;

@@ -109,8 +109,6 @@ void repair_released(struct engine *e, uint64_t hash, struct bytes key, struct b
 void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s);
 /* End the repair of this entry. Returns the entry if the key is still in doubt, else 0. */
 uint32_t repair_stop(struct engine *e, uint64_t hash, uint32_t ref);
-/* A report is a moment old, so an end that is hardly later than that of @l is the same. */
-bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns);
 /* Another master holds the same instance as @l: take over its end, if that is later. */
 void repair_end(struct engine *e, struct lease *l, const struct sync_entry *s);
 /* After repair_end(): true if it has left a later @end_ns, which a third master may vouch for. */

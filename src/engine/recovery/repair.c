@@ -383,7 +383,8 @@ void repair_found(struct engine *e, uint64_t hash, const struct sync_entry *s)
 	again_at(e, h, e->now.slow_ns);
 }
 
-bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns)
+/* A report is a moment old, so an end that is hardly later than that of @l is the same. */
+static bool end_is_later(const struct engine *e, const struct lease *l, uint64_t end_ns)
 {
 	return end_ns > l->end_ns + e->attempt_ns / SAME_PARTS;
 }

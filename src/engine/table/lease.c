@@ -226,7 +226,7 @@ uint32_t lease_new(struct engine *e, uint64_t hash, const struct msg *m)
 uint64_t lease_last_look_ns(const struct engine *e, const struct lease *l)
 {
 	uint64_t answers_ns = e->attempt_ns / LAST_LOOK_PARTS;
-	bool asks = (l->flags & LEASE_VERIFY) && e->now.slow_ns + answers_ns < l->end_ns;
+	bool asks = lease_is_asked_about(l) && e->now.slow_ns + answers_ns < l->end_ns;
 	return asks ? l->end_ns - answers_ns : l->end_ns;
 }
 
@@ -379,25 +379,12 @@ void lease_confirm(struct engine *e, uint64_t hash, uint32_t ref)
 	key_held(e, hash, lease_key(l));
 }
 
-/* The timer of an old promise may stand at its end. That of a young one still comes before. */
-static void give_last_look(struct engine *e, uint32_t ref)
-{
-	const struct lease *l = lease_at(e, ref);
-	uint64_t last_ns = lease_last_look_ns(e, l);
-	if (last_ns < l->end_ns && last_ns < e->now.slow_ns + e->promise_ns &&
-		lease_held_ns(l, &e->now) >= e->promise_ns)
-		lease_rearm(e, ref);
-}
-
 void lease_verify(struct engine *e, uint32_t ref)
 {
 	struct lease *l = lease_at(e, ref);
 	l->flags &= (uint16_t)~LEASE_REMINDED;
 	if (lease_is_asked_about(l)) {
-		bool is_first_reason = !(l->flags & LEASE_VERIFY);
 		l->flags |= l->flags & LEASE_UNCONFIRMED ? LEASE_VERIFY : LEASE_ASKED;
-		if (is_first_reason)
-			give_last_look(e, ref);
 		return;
 	}
 	l->flags |= LEASE_VERIFY;

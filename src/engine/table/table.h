@@ -78,7 +78,7 @@ uint64_t free_maxn(const struct engine *e, uint64_t hash);
 /* Set and clear flags, and keep the counts. */
 void lease_flags(struct engine *e, struct lease *l, uint16_t set, uint16_t clear);
 /* The latest time to look at an entry: its end. A verification has to ask a moment before, for the
- * answers may bring a later end. */
+ * answers may bring a later end. So does a promise: a reason to verify it moves no timer. */
 uint64_t lease_last_look_ns(const struct engine *e, const struct lease *l);
 /* Look at the entry again after T_promise, or at its last look if that is earlier. */
 void lease_rearm(struct engine *e, uint32_t ref);

@@ -35,7 +35,7 @@ static void print_entry(struct print *p, const struct engine *e, const struct le
 	if (side->probe == 0)
 		return;
 	const struct probe *probe = &e->recovery.probes[side->probe - 1];
-	PRINT_FIELDS(p, probe, uid, asked_ns);
+	PRINT_FIELDS(p, probe, uid, uid);
 	PRINT_FIELDS(p, probe, round, holds);
 }
 
