@@ -48,21 +48,25 @@ static uint64_t left_ns(struct fixture *f, unsigned id)
 	return fixture_reply(f, fixture_read(f, id, "k", false))->remaining_ns;
 }
 
-/* Master 3 has missed a renewal, and asks several times before the first answer comes. Danger: that
- * answer counts from a later question. */
+/* Master 3 has missed a renewal. The wheel brings its copy up early and again at the last look, so
+ * it asks twice before an answer comes. Danger: the first answer counts from the second question.
+ */
 static void end_counts_from_the_question_that_is_answered(void **state)
 {
 	(void)state;
-	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
-	fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
-	fixture_run_ms(f, LONG_MS - 500);
-	fixture_lose(f, 1, 3, MSG_EXTEND);
-	assert_int_equal(extend(f, 1), OUT_OK);
-	(void)fixture_extend(f, 3, "k", "stranger", LONG_MS);
-	f->way_ms[1][3] = f->way_ms[2][3] = 100;
-	fixture_run_ms(f, 1000);
-	assert_in_range(left_ns(f, 3), left_ns(f, 1) - 2000000, left_ns(f, 1));
-	fixture_free(f);
+	for (unsigned phase_ms = 0; phase_ms < 64; phase_ms += 7) { /* of the wheel */
+		struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+		fixture_run_ms(f, phase_ms);
+		fixture_lock_ok(f, 1, "k", "holder", LONG_MS);
+		fixture_run_ms(f, LONG_MS - 1500);
+		fixture_lose(f, 1, 3, MSG_EXTEND);
+		assert_int_equal(extend(f, 1), OUT_OK);
+		(void)fixture_extend(f, 3, "k", "stranger", LONG_MS);
+		f->way_ms[1][3] = f->way_ms[2][3] = 100;
+		fixture_run_ms(f, 2000);
+		assert_in_range(left_ns(f, 3), left_ns(f, 1) - 2000000, left_ns(f, 1));
+		fixture_free(f);
+	}
 }
 
 /* Master 3 alone has the promise of node 4, which is dead. It rules that out after 4 s. Danger: a
@@ -80,6 +84,7 @@ static void stranger_puts_off_no_question_about_a_promise(void **state)
 	assert_int_equal(fixture_stats(f, 3).promises, 1);
 	(void)fixture_extend(f, 1, "k", "stranger", LONG_MS);
 	fixture_run_ms(f, 600);
+	assert_int_equal(fixture_stats(f, 3).promises, 0);
 	fixture_crash(f, 1);
 	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", LONG_MS)), OUT_OK);
 	fixture_free(f);
