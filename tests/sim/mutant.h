@@ -116,6 +116,7 @@ enum mutant {
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
 	MUTANT_RELEASE_REJUDGES,  /* ... if the last answer comes late */
 	MUTANT_RELEASE_BY_ONE,    /* ... if one master has alone taken a write to the later lock */
+	MUTANT_REDLOCK_OUTDATED,  /* ... if the masters tell a Redlock release of itself */
 	MUTANT_RELEASE_NEXT,      /* a release that was sent goes on with the next lock */
 	MUTANT_RELEASE_YOUNGER,   /* a release takes a lock that is younger than its request */
 	MUTANT_RELEASE_RESTARTS,  /* a release that was put off takes the sticky way */

@@ -104,6 +104,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_OUTDATED] = "release-outdated",
 	[MUTANT_RELEASE_REJUDGES] = "release-rejudges",
 	[MUTANT_RELEASE_BY_ONE] = "release-by-one",
+	[MUTANT_REDLOCK_OUTDATED] = "redlock-outdated",
 	[MUTANT_RELEASE_NEXT] = "release-next",
 	[MUTANT_RELEASE_YOUNGER] = "release-younger",
 	[MUTANT_RELEASE_RESTARTS] = "release-restarts",

@@ -229,6 +229,77 @@ static void next_holder_with_the_same_value_is_no_doubt(void **state)
 	fixture_free(f);
 }
 
+/* Master 1 of five misses the release of the first lock, and master 5 hears only its PREPARE. */
+static struct fixture *half_released(void)
+{
+	struct fixture *f = fixture_new(5, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "me", TTL_MS);
+	fixture_lose(f, 2, 1, 0);
+	fixture_lose(f, 2, 5, MSG_RELEASE);
+	fixture_lose(f, 2, 5, MSG_TRYLOCK);
+	fixture_lose(f, 2, 5, MSG_CONFIRM);
+	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "me")), OUT_OK);
+	return f;
+}
+
+/* Node 1 has no link to masters 3 and 4 just then, and master 5 refuses its guard. So it prepares
+ * after its RELEASE, which masters 1 and 2 have noted. */
+static uint64_t redlock_release_with_three_masters(struct fixture *f)
+{
+	for (unsigned id = 3; id <= 4; id++)
+		fixture_link(f, 1, id, false);
+	uint64_t tag = fixture_op(f, 1,
+		(struct op_request){.kind = OP_RELEASE,
+			.idempotent = true,
+			.key = bytes_str("k"),
+			.value = bytes_str("me")});
+	for (unsigned id = 3; id <= 4; id++)
+		fixture_link(f, 1, id, true);
+	return tag;
+}
+
+static uint64_t redlock_release_after_a_lock_of(struct fixture *f, const char *value)
+{
+	fixture_lock_ok(f, 2, "k", value, TTL_MS);
+	fixture_run_ms(f, 500);
+	fixture_let_go(f);
+	return redlock_release_with_three_masters(f);
+}
+
+static void redlock_release_does_not_believe_its_own_note(void **state)
+{
+	(void)state;
+	struct fixture *f = half_released();
+	assert_int_equal(fixture_await(f, redlock_release_after_a_lock_of(f, "me")), OUT_UNKNOWN);
+	assert_repetition_releases(f);
+}
+
+static void redlock_release_beside_another_holder_is_no_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = half_released();
+	assert_int_equal(fixture_await(f, redlock_release_after_a_lock_of(f, "other")), OUT_OK);
+	assert_int_equal(extend(f, "other"), OUT_OK);
+	fixture_free(f);
+}
+
+/* Danger: after UNKNOWN the client repeats its release, and takes the next holder's lock. */
+static void redlock_release_before_the_next_lock_is_no_doubt(void **state)
+{
+	(void)state;
+	struct fixture *f = half_released();
+	fixture_delay(f, 1, 0, MSG_PREPARE);
+	uint64_t tag = redlock_release_with_three_masters(f);
+	fixture_run_ms(f, 1);
+	fixture_lock_ok(f, 2, "k", "me", TTL_MS);
+	f->hold = true;
+	fixture_let_go(f);
+	f->hold = false;
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	assert_int_equal(extend(f, "me"), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -243,6 +314,9 @@ int main(void)
 		cmocka_unit_test(vote_of_a_minority_is_no_doubt),
 		cmocka_unit_test(lock_after_the_comparison_is_no_doubt),
 		cmocka_unit_test(next_holder_with_the_same_value_is_no_doubt),
+		cmocka_unit_test(redlock_release_does_not_believe_its_own_note),
+		cmocka_unit_test(redlock_release_beside_another_holder_is_no_doubt),
+		cmocka_unit_test(redlock_release_before_the_next_lock_is_no_doubt),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
