@@ -133,6 +133,7 @@ void run_build(const struct scenario *s, unsigned masters, bool trace)
 	w->older = s->older;
 	w->copies = script_traits(s).replicas;
 	w->keys = script_traits(s).keys;
+	CHECK(w->keys <= KEYS_MAX);
 	w->clients = CLIENTS_MAX;
 	choose_masters(w, s, masters);
 	configure(w, s);
