@@ -242,6 +242,7 @@ enum mutant {
 	MUTANT_DOUBT_HASTY,       /* a master is active before it has verified its doubts */
 	MUTANT_DOUBT_OUTLASTS,    /* a doubt is not verified when its lock is released */
 	MUTANT_VERIFY_CREEPS,     /* the way of an answer makes an end look later */
+	MUTANT_HEAL_CREEPS,       /* ... or that of a report in a comparison */
 	MUTANT_VERIFY_SHORT,      /* a verification takes over no later end */
 	MUTANT_VERIFY_DROPPED,    /* ... or ends with a late CONFIRM or write */
 	MUTANT_VERIFY_SHORTENED,  /* a verification outlasts a SHORTEN */

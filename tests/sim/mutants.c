@@ -215,6 +215,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_DOUBT_HASTY] = "doubt-hasty",
 	[MUTANT_DOUBT_OUTLASTS] = "doubt-outlasts",
 	[MUTANT_VERIFY_CREEPS] = "verify-creeps",
+	[MUTANT_HEAL_CREEPS] = "heal-creeps",
 	[MUTANT_VERIFY_SHORT] = "verify-short",
 	[MUTANT_VERIFY_DROPPED] = "verify-dropped",
 	[MUTANT_VERIFY_SHORTENED] = "verify-shortened",

@@ -141,6 +141,7 @@ unit_tests = [
     ['lasting_faults', files('test_lasting_faults.c'), [fixture, engine_dep]],
     ['missed_write', files('test_missed_write.c'), [fixture, engine_dep]],
     ['renewal_repairs', files('test_renewal_repairs.c'), [fixture, engine_dep]],
+    ['compared_ends', files('test_compared_ends.c'), [fixture, engine_dep]],
     ['last_look', files('test_last_look.c'), [fixture, engine_dep]],
     ['linger', files('test_linger.c'), [fixture, engine_dep]],
     ['recovery_released_promise', files('test_recovery_released_promise.c'), [fixture, engine_dep]],

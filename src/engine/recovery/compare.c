@@ -47,7 +47,7 @@ static void verify_soon(struct engine *e, uint32_t ref)
 		lease_verify(e, ref);
 }
 
-void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
+void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s, uint64_t req)
 {
 	uint32_t ref = lease_find(e, hash, s->key);
 	struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
@@ -61,10 +61,12 @@ void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		lease_confirm(e, hash, ref);
 		lease_verify(e, ref);
 	}
-	repair_end(e, l, s);
+	struct sync_entry theirs = *s;
+	theirs.remaining_ns = time_left_ns(e, req, s->remaining_ns);
+	repair_end(e, l, &theirs);
 	struct version own = lease_vb(e, l);
 	bool behind = s->vb.n == own.n && s->vb.cid == own.cid && s->vb.seq < own.seq;
-	if (behind && end_is_open(e, l, e->now.slow_ns + s->remaining_ns))
+	if (behind && end_is_open(e, l, e->now.slow_ns + theirs.remaining_ns))
 		verify_soon(e, ref);
 	if (s->flags & SYNC_WRITTEN)
 		repair_value(e, hash, s->key, s->uid, s->vb, s->value);

@@ -69,9 +69,8 @@ static void wait_for_probe(struct engine *e, uint32_t ref)
 
 static uint64_t question_req(const struct engine *e, const struct probe *p)
 {
-	uint64_t now_ms = e->now.slow_ns / NS_PER_MS & PROBE_TIME_MASK;
-	return PROBE_REQ | now_ms << PROBE_TIME_SHIFT | (uint64_t)p->round << PROBE_ROUND_SHIFT |
-	       (uint64_t)(p - e->recovery.probes);
+	uint64_t index = (uint64_t)(p - e->recovery.probes);
+	return PROBE_REQ | req_stamped(e, (uint64_t)p->round << PROBE_ROUND_SHIFT | index);
 }
 
 /* False: no probe is free, and the entry comes due again soon. If none is likely to be free by

@@ -32,22 +32,12 @@ static void note_holder(struct engine *e, struct probe *p, uint16_t by, uint64_t
 	l->flags &= (uint16_t)~(l->flags & LEASE_ASKED ? LEASE_ASKED : LEASE_VERIFY);
 }
 
-/* The time that the answering master's copy has at least. It counts from the question: else the
- * masters would add the way of each answer to one another's ends, and a lease might never end. */
-static uint64_t time_left_ns(const struct engine *e, const struct msg *m)
-{
-	uint64_t age_ms =
-		(e->now.slow_ns / NS_PER_MS - (m->req >> PROBE_TIME_SHIFT)) & PROBE_TIME_MASK;
-	uint64_t age_ns = age_ms * NS_PER_MS + e->now.slow_ns % NS_PER_MS;
-	return m->remaining_ns > age_ns ? m->remaining_ns - age_ns : 0;
-}
-
 /* A master that has missed a write, or promised a ballot that came to nothing, refuses the holder's
  * renewals. Its copy must not run out meanwhile. */
 static void keep_up(struct engine *e, struct lease *l, const struct msg *m)
 {
 	struct sync_entry theirs = {.vb = m->b,
-		.remaining_ns = time_left_ns(e, m),
+		.remaining_ns = time_left_ns(e, m->req, m->remaining_ns),
 		.flags = m->flags & MSG_HEARSAY ? SYNC_HEARSAY : 0};
 	if (lease_is_visible(l) && !(l->flags & LEASE_REMINDED))
 		repair_end(e, l, &theirs);
@@ -71,7 +61,7 @@ void promise_answer(struct engine *e, unsigned from_index, const struct msg *m)
 	struct lease *l = lease_at(e, p->lease);
 	if (same) {
 		keep_up(e, l, m);
-		uint64_t end_ns = e->now.slow_ns + time_left_ns(e, m);
+		uint64_t end_ns = e->now.slow_ns + time_left_ns(e, m->req, m->remaining_ns);
 		note_holder(e, p, (uint16_t)(1u << from_index), end_ns);
 		repair_value(e, hash_bytes(lease_key(l)), lease_key(l), m->uid, m->b, m->value);
 	}

@@ -169,7 +169,7 @@ static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, c
 		if (entry.maxn > j->cover_n)
 			j->cover_n = entry.maxn;
 		if (j->kind == JOB_COMPARE)
-			compare_entry(e, hash, &entry);
+			compare_entry(e, hash, &entry, m->req);
 		else if (!learn_entry(e, hash, &entry))
 			return false;
 	}
@@ -223,7 +223,7 @@ void recovery_answer(struct engine *e, unsigned from_index, const struct msg *m)
 		return;
 	struct slot_job *j = &e->recovery.jobs[place];
 	struct pull *p = &j->pulls[from_index];
-	if (p->req == 0 || p->req != m->req || m->slot != j->slot)
+	if (p->req == 0 || req_unstamped(p->req) != req_unstamped(m->req) || m->slot != j->slot)
 		return; /* to an older question */
 	p->req = 0;
 	p->silent = m->verdict != VERDICT_SYNC;

@@ -8,8 +8,36 @@ enum {
 	REST_PARTS = 16, /* a job that waits looks again after T_att over this */
 };
 
-/* A question names its number, the job and the master asked, from the top of `req` down. */
-enum { REQ_JOB_SHIFT = 8, REQ_SEQ_SHIFT = 16 };
+/* The `req` of a slot's question holds, from the lowest bit on: the master asked, the job, the
+ * number of the question, and the time of req_stamped(). */
+enum {
+	REQ_JOB_SHIFT = 8,
+	REQ_SEQ_SHIFT = 16,
+	REQ_TIME_SHIFT = 36,
+	REQ_TIME_MASK = (1 << 27) - 1, /* ms: 37 hours; no message lives longer than T_msg */
+};
+
+static inline uint64_t req_unstamped(uint64_t req)
+{
+	return req & ((UINT64_C(1) << REQ_TIME_SHIFT) - 1);
+}
+
+/* Add the slow clock to @req. A question may be repeated, and each answer brings back the time of
+ * its own one. */
+static inline uint64_t req_stamped(const struct engine *e, uint64_t req)
+{
+	return req_unstamped(req) | (e->now.slow_ns / NS_PER_MS & REQ_TIME_MASK) << REQ_TIME_SHIFT;
+}
+
+/* The time that a copy has at least, if the answer to @req reports @remaining_ns. It counts from
+ * the question: else the masters would add the way of each answer to one another's ends, and a
+ * lease might never end. */
+static inline uint64_t time_left_ns(const struct engine *e, uint64_t req, uint64_t remaining_ns)
+{
+	uint64_t age_ms = (e->now.slow_ns / NS_PER_MS - (req >> REQ_TIME_SHIFT)) & REQ_TIME_MASK;
+	uint64_t age_ns = age_ms * NS_PER_MS + e->now.slow_ns % NS_PER_MS;
+	return remaining_ns > age_ns ? remaining_ns - age_ns : 0;
+}
 
 /* ---- recovery.c: whole slots ---- */
 void recovery_init(struct engine *e);
@@ -42,8 +70,8 @@ static inline unsigned own_report(const struct engine *e, const struct slot_job 
 void recovery_compare(struct engine *e);
 unsigned compare_needs(const struct engine *e);
 void compare_ask(struct engine *e, struct slot_job *j);
-/* Take in an entry of a report. */
-void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s);
+/* Take in an entry of the report that answers @req. */
+void compare_entry(struct engine *e, uint64_t hash, const struct sync_entry *s, uint64_t req);
 void compare_settle(struct engine *e, const struct slot_job *j, uint32_t ref);
 /* End the comparison if all its slots and keys are through. */
 void compare_finish(struct engine *e);

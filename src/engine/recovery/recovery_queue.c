@@ -131,7 +131,7 @@ void slot_job_ask(struct engine *e, struct slot_job *j, unsigned master)
 		.type = MSG_SYNC,
 		.flags = j->keeps ? MSG_MERGE : 0,
 		.slot = j->slot,
-		.req = p->req,
+		.req = req_stamped(e, p->req),
 		.cursor = p->cursor,
 		.key = bytes_of(p->key, p->key_bytes),
 	};

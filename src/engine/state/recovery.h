@@ -72,15 +72,9 @@ struct slot_job {
 	struct pull pulls[PEERS_MAX];
 };
 
-/* The `req` of a question holds, from the lowest bit on: the index of its probe, the round, the
- * slow clock in ms, and PROBE_REQ. A round may have several questions, so each answer brings back
- * the time of its own one. */
-enum {
-	PROBE_ROUND_SHIFT = 16,
-	PROBE_ROUND_MASK = (1 << 20) - 1,
-	PROBE_TIME_SHIFT = 36,
-	PROBE_TIME_MASK = (1 << 27) - 1, /* 37 hours; no message lives longer than T_msg */
-};
+/* The `req` of a verification holds, from the lowest bit on: the index of its probe, the round, the
+ * time of req_stamped(), and PROBE_REQ. */
+enum { PROBE_ROUND_SHIFT = 16, PROBE_ROUND_MASK = (1 << 20) - 1 };
 
 /* What the other masters have answered about one entry: promise.c. */
 struct probe {

@@ -156,6 +156,14 @@ const struct scenario recovery_moments[] = {
 		.acts = ACTS{{0, A, LOCK, 1, 3000}, {40, B, LOCK, 2, 100},
 			{100, B, TAKE, 2, 100, 30, .every = 30}, {3000, C, LOCK_WAIT, 3, 400},
 			{0}}},
+	{"compared-expiry",
+		"the masters compare a dead holder's lock after a replica has joined; a client "
+		"waits for its end",
+		.ms = 2100, .nodes = 4, .membership = true, .attempt_ms = SERVER_ATTEMPT_MS,
+		.max_lease_ms = 2000, .unslewed = true, .faults_from_ms = 100, .faults_ms = 600,
+		.exact = true,
+		.acts = ACTS{{0, A, LOCK, 1, 2000}, {100, OPERATOR, SETNODES, 1, .replicas = N(4)},
+			{1900, B, LOCK_WAIT, 2, 400}, {0}}},
 	{"overtaking-shorten",
 		"a shorter lease overtakes a write and misses a master, after a stranger's "
 		"extension; a client waits for its end",
