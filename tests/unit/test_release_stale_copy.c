@@ -242,17 +242,22 @@ static struct fixture *half_released(void)
 	return f;
 }
 
+static uint64_t redlock_release(struct fixture *f, unsigned id)
+{
+	return fixture_op(f, id,
+		(struct op_request){.kind = OP_RELEASE,
+			.idempotent = true,
+			.key = bytes_str("k"),
+			.value = bytes_str("me")});
+}
+
 /* Node 1 has no link to masters 3 and 4 just then, and master 5 refuses its guard. So it prepares
  * after its RELEASE, which masters 1 and 2 have noted. */
 static uint64_t redlock_release_with_three_masters(struct fixture *f)
 {
 	for (unsigned id = 3; id <= 4; id++)
 		fixture_link(f, 1, id, false);
-	uint64_t tag = fixture_op(f, 1,
-		(struct op_request){.kind = OP_RELEASE,
-			.idempotent = true,
-			.key = bytes_str("k"),
-			.value = bytes_str("me")});
+	uint64_t tag = redlock_release(f, 1);
 	for (unsigned id = 3; id <= 4; id++)
 		fixture_link(f, 1, id, true);
 	return tag;
@@ -300,6 +305,71 @@ static void redlock_release_before_the_next_lock_is_no_doubt(void **state)
 	fixture_free(f);
 }
 
+/* The later lock is 500 ms older than the request. Node 1 has three promises, and is held up for
+ * longer than that while it waits for master 5. */
+static void promises_are_judged_when_they_come(void **state)
+{
+	(void)state;
+	struct fixture *f = half_released();
+	fixture_lock_ok(f, 2, "k", "me", TTL_MS);
+	fixture_run_ms(f, 500);
+	fixture_let_go(f);
+	fixture_delay_reply(f, 0, 1, MSG_PREPARE);
+	uint64_t tag = redlock_release_with_three_masters(f);
+	fixture_cut(f, 1, 5, true);
+	fixture_run_ms(f, 2);
+	fixture_let_go(f);
+	assert_null(fixture_result(f, tag));
+	fixture_pause(f, 1, true);
+	fixture_run_ms(f, 550);
+	fixture_pause(f, 1, false);
+	assert_int_equal(fixture_await(f, tag), OUT_UNKNOWN);
+	fixture_free(f);
+}
+
+/* Master 5 has missed the lock, and has voted for the next holder before the release is asked for.
+ * Node 7 outdates the guard of node @id and releases. The next lock is granted, and node @id
+ * prepares; @deaf masters do not hear that. */
+static void release_beside_an_early_vote(unsigned id, unsigned deaf)
+{
+	enum { BALLOT_MS = 20 }; /* after so long it keeps no rival away */
+	struct fixture *f = fixture_new_masters(7, 5, fixture_one_slot);
+	fixture_lock_missed_by(f, 1, 5, "k", "me", TTL_MS);
+	fixture_run_ms(f, 1);
+	fixture_delay(f, 5, 0, MSG_TRYLOCK);
+	uint64_t next = fixture_lock(f, 5, "k", "me", TTL_MS);
+	fixture_run_ms(f, 2);
+	fixture_delay(f, 0, 0, MSG_RELEASE);
+	uint64_t tag = redlock_release(f, id);
+	fixture_run_ms(f, BALLOT_MS);
+	uint64_t other = redlock_release(f, 7);
+	fixture_run_ms(f, 2);
+	fixture_let_go_of(f, MSG_RELEASE);
+	fixture_pause(f, id, true);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, other), OUT_OK);
+	assert_int_equal(fixture_await(f, next), OUT_OK);
+	fixture_run_ms(f, BALLOT_MS);
+	for (unsigned to = 1; to <= deaf; to++)
+		fixture_lose(f, id, to, MSG_PREPARE);
+	fixture_pause(f, id, false);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	assert_int_equal(extend(f, "me"), OUT_OK);
+	fixture_free(f);
+}
+
+static void early_vote_is_no_doubt_after_a_sticky_release(void **state)
+{
+	(void)state;
+	release_beside_an_early_vote(1, 0);
+}
+
+static void early_vote_is_no_doubt_after_a_comparison(void **state)
+{
+	(void)state;
+	release_beside_an_early_vote(6, 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -317,6 +387,9 @@ int main(void)
 		cmocka_unit_test(redlock_release_does_not_believe_its_own_note),
 		cmocka_unit_test(redlock_release_beside_another_holder_is_no_doubt),
 		cmocka_unit_test(redlock_release_before_the_next_lock_is_no_doubt),
+		cmocka_unit_test(promises_are_judged_when_they_come),
+		cmocka_unit_test(early_vote_is_no_doubt_after_a_sticky_release),
+		cmocka_unit_test(early_vote_is_no_doubt_after_a_comparison),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,40 +52,14 @@ uint64_t release_before(const struct engine *e, const struct op *op)
 	return token;
 }
 
-/* A write may have reached this master alone, so only the value of the grant rules a lock out. */
-static bool may_be_meant(const struct engine *e, const struct op *op, const struct answer *a)
-{
-	bool written = version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) != 0;
-	return release_is_of(e, op, a->uid.n, written ? op_value(e, op) : answer_value(e, a));
-}
-
-/* True if @a tells of a later lock than the released one, which is older than the request. */
-static bool came_before_request(const struct engine *e, const struct op *op, const struct answer *a)
-{
-	return a->uid.n > op->uid.n &&
-	       a->held_ns > more_drift(e, e->now.slow_ns - op->asked_slow_ns);
-}
-
-/* True if a majority has promised such a lock, and the client may mean it. The sticky coordinator
- * has then released its stale copy, and the masters tell of that very release. */
-static bool has_missed_its_lock(const struct engine *e, const struct op *op)
-{
-	struct ballot held;
-	if (!op->may_land || round_best_uid(e, op, VERDICT_PROMISE, &held) < e->masters.majority)
-		return false;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
-		const struct answer *a = &op->answers[i];
-		if (op->verdicts[i] == VERDICT_PROMISE && ballot_eq(a->uid, held) &&
-			came_before_request(e, op, a) && may_be_meant(e, op, a))
-			return true;
-	}
-	return false;
-}
-
 bool release_is_repeated(struct engine *e, struct op *op)
 {
 	uint64_t token = release_before(e, op);
-	if (token == 0 || token > op->b.n || !round_in_window(e, op) || has_missed_its_lock(e, op))
+	if (token == 0 || token > op->b.n || !round_in_window(e, op))
+		return false;
+	/* The masters may tell of this very release, which has taken a stale copy. */
+	unsigned told = round_count(e, op, VERDICT_PROMISE) + round_count(e, op, VERDICT_ABSENT);
+	if (told - release_later_locks(e, op) < e->masters.majority)
 		return false;
 	op_reply(e, op, OUT_OK)->token = token;
 	op_free(e, op);
@@ -145,6 +119,7 @@ void release_send(
 	}
 	op->state = OPS_RELEASE;
 	op->may_land = true;
+	op->prepared = op->goal == GOAL_RELEASE;
 	ballot_merge(e, uid.n + 1); /* the masters seal that */
 	op->uid = uid;
 	op->b = guard;
@@ -340,21 +315,28 @@ void release_voided(struct engine *e, struct op *op)
 		unknown_later(e, op);
 }
 
-/* Count the masters that acknowledged, but hold a later lock that the client may mean. The sticky
- * coordinator has compared only its own copy, whose release it may have missed. It must not release
- * the later lock instead: the client may have taken that after it gave up this request.
+/* A write may have reached this master alone, so only the value of the grant rules a lock out. */
+static bool may_be_meant(const struct engine *e, const struct op *op, const struct answer *a)
+{
+	bool written = version_cmp(a->b, (struct version){a->uid.n, a->uid.cid, 0}) != 0;
+	return release_is_of(e, op, a->uid.n, written ? op_value(e, op) : answer_value(e, a));
+}
+
+/* The sticky coordinator has compared only its own copy, whose release it may have missed. It must
+ * not release a later lock instead: the client may have taken that after it gave up this request.
  *
  * A lock that is younger than the request is the next holder's, who may use the same value. UNKNOWN
  * would make the client repeat its release, and take that lock. */
-static unsigned count_later_locks(const struct engine *e, struct op *op)
+unsigned release_later_locks(const struct engine *e, struct op *op)
 {
-	bool prepared = op->goal == GOAL_RELEASE;
-	if (op->told == 0 || prepared || op->kind == OP_LAG)
+	if (op->told == 0 || !op->may_land || op->prepared || op->kind == OP_LAG)
 		return 0;
 	unsigned n = 0;
+	uint64_t request_age_ns = more_drift(e, e->now.slow_ns - op->asked_slow_ns);
 	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
 		struct answer *a = &op->answers[i];
-		if (op->verdicts[i] != VERDICT_ACK || !came_before_request(e, op, a))
+		bool tells = op->verdicts[i] == VERDICT_ACK || op->verdicts[i] == VERDICT_PROMISE;
+		if (!tells || a->uid.n <= op->uid.n || a->held_ns <= request_age_ns)
 			continue;
 		a->held_ns = UINT64_MAX; /* it stays older, however long other answers take */
 		n += may_be_meant(e, op, a);
@@ -373,7 +355,7 @@ void release_answered(struct engine *e, struct op *op)
 		if (op->flags[i] & MSG_WAS_LIVE)
 			op->removed |= (uint16_t)(1u << i);
 	}
-	unsigned acks = sealed - count_later_locks(e, op);
+	unsigned acks = sealed - release_later_locks(e, op);
 	if (acks >= e->masters.majority && round_in_window(e, op)) {
 		/* The round before, cut off, may have been the one that removed it. */
 		if (op->voided && op->removed == 0)

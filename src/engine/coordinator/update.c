@@ -490,6 +490,7 @@ static unsigned patience_for_promises(const struct engine *e, const struct op *o
 
 void prepare_answered(struct engine *e, struct op *op)
 {
+	(void)release_later_locks(e, op); /* now, for the round may yet wait */
 	struct ballot uid = {};
 	unsigned promises = round_best_uid(e, op, VERDICT_PROMISE, &uid);
 	if (promises + round_outstanding(op) < e->masters.majority) {
