@@ -77,7 +77,7 @@ bool release_may_take(const struct engine *e, const struct op *op, struct ballot
 uint64_t release_before(const struct engine *e, const struct op *op);
 /* If there is one, answer OK and free @op. */
 bool release_is_repeated(struct engine *e, struct op *op);
-/* After a sticky RELEASE: count the masters that acknowledge or promise in this round, and hold a
+/* After a RELEASE: count the masters that acknowledge or promise in this round, and hold a
  * later lock that the client may mean. The first call after an answer judges its age. */
 unsigned release_later_locks(const struct engine *e, struct op *op);
 /* @guard: release only a copy with this prepared ballot. @base_op: the operation that wrote the

@@ -57,9 +57,9 @@ bool release_is_repeated(struct engine *e, struct op *op)
 	uint64_t token = release_before(e, op);
 	if (token == 0 || token > op->b.n || !round_in_window(e, op))
 		return false;
-	/* The masters may tell of this very release, which has taken a stale copy. */
-	unsigned told = round_count(e, op, VERDICT_PROMISE) + round_count(e, op, VERDICT_ABSENT);
-	if (told - release_later_locks(e, op) < e->masters.majority)
+	/* The masters may tell of this very release, which has taken a stale copy. Fewer than a
+	 * blocking set may have voted for the next holder while the right lock was still held. */
+	if (release_later_locks(e, op) >= e->masters.blocking)
 		return false;
 	op_reply(e, op, OUT_OK)->token = token;
 	op_free(e, op);
@@ -119,7 +119,6 @@ void release_send(
 	}
 	op->state = OPS_RELEASE;
 	op->may_land = true;
-	op->prepared = op->goal == GOAL_RELEASE;
 	ballot_merge(e, uid.n + 1); /* the masters seal that */
 	op->uid = uid;
 	op->b = guard;
@@ -329,7 +328,7 @@ static bool may_be_meant(const struct engine *e, const struct op *op, const stru
  * would make the client repeat its release, and take that lock. */
 unsigned release_later_locks(const struct engine *e, struct op *op)
 {
-	if (op->told == 0 || !op->may_land || op->prepared || op->kind == OP_LAG)
+	if (op->told == 0 || !op->may_land || op->kind == OP_LAG)
 		return 0;
 	unsigned n = 0;
 	uint64_t request_age_ns = more_drift(e, e->now.slow_ns - op->asked_slow_ns);
@@ -355,7 +354,8 @@ void release_answered(struct engine *e, struct op *op)
 		if (op->flags[i] & MSG_WAS_LIVE)
 			op->removed |= (uint16_t)(1u << i);
 	}
-	unsigned acks = sealed - release_later_locks(e, op);
+	bool prepared = op->goal == GOAL_RELEASE;
+	unsigned acks = sealed - (prepared ? 0 : release_later_locks(e, op));
 	if (acks >= e->masters.majority && round_in_window(e, op)) {
 		/* The round before, cut off, may have been the one that removed it. */
 		if (op->voided && op->removed == 0)

@@ -153,7 +153,6 @@ struct op {
 	bool hears_all;     /* a write has met a full master: rounds wait for the far ones */
 	bool races;         /* op_race() */
 	bool trial;         /* the PREPARE of this round asks for no promise */
-	bool prepared;      /* RELEASE: a PREPARE came before the last one that was sent */
 	bool looking;       /* the timer is for that, and not for an attempt; ... */
 	uint8_t seen;       /* OBSERVE: what it was told last; of a lease uid, and b of the value */
 	uint64_t try_ns;    /* ... that is due then, fast clock */
