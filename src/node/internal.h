@@ -366,6 +366,8 @@ uint64_t node_wall_n(void);
 bool durable_pending(const struct node *n);
 /* The next write raises the ceiling to @ceiling_n at least. */
 void durable_want_ceiling(struct node *n, uint64_t ceiling_n);
+/* A ceiling that was asked for is not on disk yet, and no write has failed or hangs. */
+bool durable_raises_ceiling(const struct node *n);
 /* Begin to write the ceiling and the register, if one of them is due and no write runs. */
 void durable_begin_write(struct node *n, uint64_t now_mclk);
 /* If that write has ended, tell the shards the ceiling: they hear of nothing that is not on disk.

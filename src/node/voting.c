@@ -334,7 +334,8 @@ static void serve_restart(struct node *n, const struct clocks *now)
 		.all_heard = all_masters_heard(n),
 		.others_vote = majority_votes(n, now),
 		.others_tell = others_voting(n) > masters - majority,
-		.in_sync = in_sync(n),
+		/* A master refuses new locks until its ceiling is above their ballots. */
+		.in_sync = in_sync(n) && !durable_raises_ceiling(n),
 		.untold = untold(n, now),
 		.may_be_behind = members_may_be_behind(n->members),
 	};

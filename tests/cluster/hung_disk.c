@@ -1,6 +1,6 @@
 /* For LD_PRELOAD: fsync() hangs while the file exists that HUNG_DISK names, and open() of a
  * certificate, of users or of options while that of HUNG_CERTS does. Each writes "hangs" into its
- * file first. */
+ * file first. HUNG_WRITER is as HUNG_DISK, but spares the writes of a node's start. */
 #undef _FORTIFY_SOURCE /* it has an open() of its own */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -8,10 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { LOOK_US = 10000 };
+enum { LOOK_US = 10000, THREAD_NAME_BYTES = 16 };
 
 static void hang(const char *variable)
 {
@@ -26,9 +27,19 @@ static void hang(const char *variable)
 		(void)usleep(LOOK_US);
 }
 
+/* The thread that writes the state file while the node runs. */
+static bool is_writer(void)
+{
+	char name[THREAD_NAME_BYTES] = "";
+
+	return prctl(PR_GET_NAME, name) == 0 && strcmp(name, "writer") == 0;
+}
+
 [[gnu::visibility("default")]] int fsync(int fd)
 {
 	hang("HUNG_DISK");
+	if (is_writer())
+		hang("HUNG_WRITER");
 	return (int)syscall(SYS_fsync, fd);
 }
 

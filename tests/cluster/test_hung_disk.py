@@ -9,12 +9,12 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from certs import Certs
-from harness import LOCKERD, Client, Closed, Cluster, Node, RespError, eventually, free_address, main
+from harness import LOCKERD, PATIENT, Client, Closed, Cluster, Node, RespError, as_map, eventually, free_address, main
 from single_faults import PROGRAMS
 from test_http import has_http, scrape
 from test_nodes_check import Checking
 from test_operations import AHEAD_MS, state_file_errors
-from test_state_files import QUICK, SECOND_SLOT, read, state_path, write
+from test_state_files import QUICK, SECOND_SLOT, ceiling, read, state_path, write
 from test_tls_clients import TlsClient, context
 
 AT_PROMISED, AT_ACCEPTED = 40, 48  # in a slot of the state file
@@ -24,6 +24,11 @@ HAS_TLS = b"libssl.so" in Path(LOCKERD).read_bytes()
 def has_ballot(node: Node, at: int) -> bool:
     data = read(state_path(node))
     return any(any(data[slot + at:][:8]) for slot in (0, SECOND_SLOT))
+
+
+def all_slots_vote(client: Client) -> bool:
+    stats = as_map(client.cmd("STATS"))
+    return bool(stats[b"slots_voting"] == stats[b"slots"])
 
 
 class Disks(Checking):
@@ -207,6 +212,39 @@ class HungStart(Disks):
         flag.unlink()
         self.assertEqual(victim.wait_exit(), 0)
         self.assertInTime("and is saved" in victim.log(), "the leases are saved")
+
+
+class HungResync(Disks):
+    def setUp(self) -> None:
+        """Master 3 was killed. It votes on all slots again, and the write of its new ceiling hangs."""
+        super().setUp()
+        self.cluster = self.enterContext(Cluster(3, attempt_time=250, **PATIENT))
+        self.victim = self.cluster[3]
+        self.victim.kill()
+        self.old_ceiling = ceiling(self.victim)
+        self.flag = self.hanging_flag(self.victim, "HUNG_WRITER")
+        self.flag.touch()
+        with self.victim.start().client() as client:
+            eventually(self.flag.read_text, "the write of the ceiling hangs")
+            eventually(lambda: all_slots_vote(client), "all slots vote")
+
+    def test_a_killed_master_is_active_only_when_it_can_take_locks(self) -> None:
+        """Danger: the operator stops the next master while this one still refuses new locks."""
+        time.sleep(1.5)  # beyond the longest wait of a comparison
+        log = self.victim.log()
+        self.assertInTime("the disk does not answer" not in log, "the write counts as failed")
+        self.assertNotIn("this node votes", log)
+        self.flag.unlink()
+        self.cluster.wait_active()
+        self.assertGreater(ceiling(self.victim), self.old_ceiling)
+
+    def test_it_does_not_wait_for_a_write_that_has_failed(self) -> None:
+        """Danger: with a full disk it is never ready, although holders could extend there."""
+        self.victim.break_disk()
+        self.flag.unlink()
+        self.cluster.wait_active()
+        self.assertGreater(state_file_errors(self.victim), 0)
+        self.victim.mend_disk()
 
 
 class OldCopy(Disks):
