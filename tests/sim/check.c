@@ -379,6 +379,14 @@ static void check_denied(struct world *w, const struct call *call, const struct 
 			call->client, c->belief.token, call->key, to_another ? "HELD" : "NOTFOUND");
 }
 
+/* A LOCK takes a key that it finds free. */
+static void check_free_refused(struct world *w, const struct call *call, const struct result *r)
+{
+	if (call->kind == OP_LOCK && r->outcome == OUT_NOTFOUND)
+		violation(w, RUN_UNSAFE, "denied: client %u is refused key %u, which is free",
+			call->client, call->key);
+}
+
 /* A holder hears NOTOWNER only when its value is written over for good. */
 static void check_not_owner(struct world *w, const struct call *call, const struct result *r)
 {
@@ -429,5 +437,6 @@ void check_reply(struct world *w, const struct call *call, const struct result *
 	if (r->outcome == OUT_OK && call->kind == OP_RELEASE && r->token != 0)
 		check_release(w, call->key, r->token);
 	check_denied(w, call, r);
+	check_free_refused(w, call, r);
 	check_not_owner(w, call, r);
 }

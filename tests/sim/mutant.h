@@ -106,6 +106,7 @@ enum mutant {
 	MUTANT_SHORTEN_UNDERCUTS,  /* a master takes a new value with SHORTEN after an EXTEND */
 	MUTANT_SHORTEN_OLDER,      /* ... or one of the first release is asked to */
 	MUTANT_SHORTEN_HASTY,      /* a SHORTEN does not wait for slower masters */
+	MUTANT_SHORTEN_UNLOCKED,   /* a LOCK that finds nothing to shorten does not take the key */
 	MUTANT_EXTEND_UNDECIDED,   /* NOTOWNER because of half a write */
 	MUTANT_RELEASE_NOT_OWN,   /* the coordinator's master hears of no release while it learns */
 	MUTANT_RELEASE_ONCE,      /* a release is not repeated to masters that missed it */

@@ -94,6 +94,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SHORTEN_UNDERCUTS] = "shorten-undercuts",
 	[MUTANT_SHORTEN_OLDER] = "shorten-older",
 	[MUTANT_SHORTEN_HASTY] = "shorten-hasty",
+	[MUTANT_SHORTEN_UNLOCKED] = "shorten-unlocked",
 	[MUTANT_EXTEND_UNDECIDED] = "extend-undecided",
 	[MUTANT_RELEASE_NOT_OWN] = "release-not-own",
 	[MUTANT_RELEASE_ONCE] = "release-once",

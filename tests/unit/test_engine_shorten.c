@@ -285,6 +285,34 @@ static void test_majority_shortens_beside_an_older_master(void **state)
 	assert_int_equal(rival(f, 3), OUT_OK);
 	fixture_free(f);
 }
+/* Danger: a script that takes or extends is refused a key that was only ever its own or free. */
+static void test_take_that_shortens_gets_a_key_released_meanwhile(void **state)
+{
+	(void)state;
+	struct fixture *f = held(30000);
+	fixture_delay(f, 2, 0, MSG_PREPARE);
+	uint64_t tag = exactly(f, 2, OP_LOCK, "V", 500);
+	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "V")), OUT_OK);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	assert_int_equal(rival(f, 3), OUT_HELD);
+	fixture_run_ms(f, 510);
+	assert_int_equal(rival(f, 3), OUT_OK);
+	fixture_free(f);
+}
+
+static void test_take_that_shortens_gets_a_key_expired_meanwhile(void **state)
+{
+	(void)state;
+	struct fixture *f = held(600);
+	fixture_delay(f, 2, 0, MSG_PREPARE);
+	uint64_t tag = exactly(f, 2, OP_LOCK, "V", 500);
+	fixture_run_ms(f, 610);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	assert_int_equal(rival(f, 3), OUT_HELD);
+	fixture_free(f);
+}
 
 int main(void)
 {
@@ -302,6 +330,8 @@ int main(void)
 		cmocka_unit_test(test_late_new_value_makes_no_second_holder),
 		cmocka_unit_test(test_older_master_makes_no_second_holder),
 		cmocka_unit_test(test_majority_shortens_beside_an_older_master),
+		cmocka_unit_test(test_take_that_shortens_gets_a_key_released_meanwhile),
+		cmocka_unit_test(test_take_that_shortens_gets_a_key_expired_meanwhile),
 	};
 	return cmocka_run_group_tests_name("engine_shorten", tests, NULL, NULL);
 }

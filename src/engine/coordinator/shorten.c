@@ -19,6 +19,16 @@ void shorten_start(struct engine *e, struct op *op)
 	op_go(e, op, OPS_ACCEPT);
 }
 
+bool shorten_back_to_lock(struct engine *e, struct op *op)
+{
+	if (op->asked_kind != OP_LOCK || op->maybe)
+		return false;
+	op->kind = OP_LOCK;
+	op->adopting = true;
+	op_adopted(e, op, OUT_NOTFOUND);
+	return true;
+}
+
 bool shorten_cuts_a_promise(const struct engine *e, const struct op *op)
 {
 	for (unsigned i = 0; op->exact && i < e->cfg.n_masters; i++)

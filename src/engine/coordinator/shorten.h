@@ -13,6 +13,9 @@
 bool shorten_is_due(const struct engine *e, const struct op *op, const struct lease *l);
 /* Write the value anew. @op holds it as its new value. */
 void shorten_start(struct engine *e, struct op *op);
+/* The key of @op has turned out free. True if @op is a LOCK that has written nothing: it goes back
+ * to taking the key. */
+bool shorten_back_to_lock(struct engine *e, struct op *op);
 /* True if a promise tells of a later end than @op asks for. A master whose promise is not counted
  * would keep that end, and as queue owner wake nobody. */
 bool shorten_cuts_a_promise(const struct engine *e, const struct op *op);

@@ -346,7 +346,7 @@ static void absent(struct engine *e, struct op *op)
 	bool too_low = release_before(e, op) > op->b.n && e->now.fast_ns < op->deadline_ns;
 	if (op->goal == GOAL_READ || too_low)
 		op_retry_later(e, op);
-	else
+	else if (!shorten_back_to_lock(e, op))
 		goal_failed(e, op, OUT_NOTFOUND);
 }
 

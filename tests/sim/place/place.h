@@ -126,6 +126,7 @@ enum deed {
 	VANISH, /* LOCK_WAIT from a machine that is gone: nobody takes the grant */
 	TAKE,   /* LOCK IDEMPOTENT with the value of before, if the client may have lost the lock */
 	REPEAT, /* LOCK IDEMPOTENT by the holder, as if its answer was lost */
+	RETAKE, /* the same, and the lease ends after `ttl`, also if that is earlier */
 	RELOCK, /* LOCK with the value that the client has just released */
 	EXTEND, /* once; with `until`: every `every` ms */
 	KEEP,   /* EXTEND, if the client may have lost the lock */

@@ -75,15 +75,17 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call, c
 {
 	bool unclear = c->maybe_locked || c->refusal == OUT_UNKNOWN;
 	bool again = unclear && !c->gone_release && c->value != 0 && c->key == a->key;
-	if (a->what != REPEAT)
+	bool repeats = a->what == REPEAT || a->what == RETAKE;
+	if (!repeats)
 		c->belief.token = 0;
+	call->exact = a->what == RETAKE;
 	call->ttl_ms = a->ttl;
 	call->has_ttl = true;
 	call->wait = a->what == LOCK_WAIT || a->what == VANISH;
 	call->wait_ms = a->what == VANISH ? VANISH_MS : call->wait ? WAIT_MS : 0;
 	if (a->wait_ms != 0)
 		call->wait_ms = a->wait_ms;
-	if (again || a->what == TAKE || a->what == REPEAT) {
+	if (again || a->what == TAKE || repeats) {
 		call->idempotent = true;
 	} else if (a->what == RELOCK) {
 		c->gone_release = false;
@@ -166,6 +168,7 @@ static bool makes_sense(const struct world *w, const struct client *c, const str
 	case UPDATE:
 	case SHORTEN:
 	case REPEAT:
+	case RETAKE:
 		return holds && c->belief.key == a->key;
 	case KEEP:
 	case TAKE:
