@@ -86,9 +86,9 @@ void durable_want_ceiling(struct node *n, uint64_t ceiling_n)
 		n->asked_n = ceiling_n;
 }
 
-bool durable_raises_ceiling(const struct node *n)
+bool durable_is_raising_to(const struct node *n, uint64_t ceiling_n)
 {
-	return n->asked_n > n->durable_n && n->failure_said_at == 0;
+	return ceiling_n > n->durable_n && n->failure_said_at == 0;
 }
 
 /* The ceiling of the next write; that of the file if it need not rise. */

@@ -195,6 +195,8 @@ struct node {
 	uint64_t report_at;         /* mclk; 0: at once */
 	uint64_t spread_at;         /* mclk; not before, tell the shards of progress */
 	struct mail_status status_told; /* status 0: nothing yet */
+	bool was_in_sync;               /* since NODE_RESYNC began */
+	uint64_t awaited_n;             /* the ceiling that had been asked for by then */
 	bool covers;                    /* only its ceiling keeps this master from voting */
 
 	/* configuration.c */
@@ -366,8 +368,8 @@ uint64_t node_wall_n(void);
 bool durable_pending(const struct node *n);
 /* The next write raises the ceiling to @ceiling_n at least. */
 void durable_want_ceiling(struct node *n, uint64_t ceiling_n);
-/* A ceiling that was asked for is not on disk yet, and no write has failed or hangs. */
-bool durable_raises_ceiling(const struct node *n);
+/* @ceiling_n is not on disk yet, and no write has failed or hangs. */
+bool durable_is_raising_to(const struct node *n, uint64_t ceiling_n);
 /* Begin to write the ceiling and the register, if one of them is due and no write runs. */
 void durable_begin_write(struct node *n, uint64_t now_mclk);
 /* If that write has ended, tell the shards the ceiling: they hear of nothing that is not on disk.

@@ -223,6 +223,7 @@ static void begin_to_vote(struct node *n, uint64_t floor_n, const struct clocks 
 static void begin_to_ask(struct node *n, const struct clocks *now)
 {
 	n->asked_at = now->mclk;
+	n->was_in_sync = false;
 	n->report_at = now->mclk + RESYNC_REPORT_MS * MS;
 	tell_status(n, NODE_RESYNC, 0, vote_by_mclk(n, now), vote_by_mclk(n, now));
 	bool clean = n->restart.kind == RESTART_CLEAN, heard = all_masters_heard(n);
@@ -324,6 +325,20 @@ static bool untold(struct node *n, const struct clocks *now)
 	return now->mclk - n->told_at >= n->cfg.attempt_ms * MS;
 }
 
+/* A master refuses new locks until its ceiling is above their ballots. It waits only for what was
+ * asked for when it came in sync: ballots may rise as fast as a slow disk follows them. */
+static bool awaits_ceiling(struct node *n)
+{
+	if (!n->was_in_sync && n->restart.status == NODE_RESYNC) {
+		n->was_in_sync = true;
+		n->awaited_n = n->asked_n;
+		if (durable_is_raising_to(n, n->awaited_n))
+			log_info("resync: this node is in sync, and waits for a write of %s",
+				n->file.path);
+	}
+	return durable_is_raising_to(n, n->awaited_n);
+}
+
 static void serve_restart(struct node *n, const struct clocks *now)
 {
 	unsigned masters = n->self.config.n_masters, majority = masters / 2 + 1;
@@ -334,8 +349,7 @@ static void serve_restart(struct node *n, const struct clocks *now)
 		.all_heard = all_masters_heard(n),
 		.others_vote = majority_votes(n, now),
 		.others_tell = others_voting(n) > masters - majority,
-		/* A master refuses new locks until its ceiling is above their ballots. */
-		.in_sync = in_sync(n) && !durable_raises_ceiling(n),
+		.in_sync = in_sync(n) && !awaits_ceiling(n),
 		.untold = untold(n, now),
 		.may_be_behind = members_may_be_behind(n->members),
 	};

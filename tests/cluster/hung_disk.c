@@ -1,6 +1,7 @@
 /* For LD_PRELOAD: fsync() hangs while the file exists that HUNG_DISK names, and open() of a
  * certificate, of users or of options while that of HUNG_CERTS does. Each writes "hangs" into its
- * file first. HUNG_WRITER is as HUNG_DISK, but spares the writes of a node's start. */
+ * file first, and goes on if the file is emptied. HUNG_WRITER is as HUNG_DISK, but spares the
+ * writes of a node's start. */
 #undef _FORTIFY_SOURCE /* it has an open() of its own */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -9,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -23,7 +25,7 @@ static void hang(const char *variable)
 		return;
 	(void)!write(flag, "hangs", 5);
 	(void)close(flag);
-	while (access(path, F_OK) == 0)
+	for (struct stat st; stat(path, &st) == 0 && st.st_size > 0;)
 		(void)usleep(LOOK_US);
 }
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from certs import Certs
-from harness import LOCKERD, PATIENT, Client, Closed, Cluster, Node, RespError, as_map, eventually, free_address, main
+from harness import LOCKERD, PATIENT, Client, Closed, Cluster, Node, RespError, eventually, free_address, main
 from single_faults import PROGRAMS
 from test_http import has_http, scrape
 from test_nodes_check import Checking
@@ -24,11 +24,6 @@ HAS_TLS = b"libssl.so" in Path(LOCKERD).read_bytes()
 def has_ballot(node: Node, at: int) -> bool:
     data = read(state_path(node))
     return any(any(data[slot + at:][:8]) for slot in (0, SECOND_SLOT))
-
-
-def all_slots_vote(client: Client) -> bool:
-    stats = as_map(client.cmd("STATS"))
-    return bool(stats[b"slots_voting"] == stats[b"slots"])
 
 
 class Disks(Checking):
@@ -216,7 +211,7 @@ class HungStart(Disks):
 
 class HungResync(Disks):
     def setUp(self) -> None:
-        """Master 3 was killed. It votes on all slots again, and the write of its new ceiling hangs."""
+        """Master 3 was killed. It is in sync again, and the write of its new ceiling hangs."""
         super().setUp()
         self.cluster = self.enterContext(Cluster(3, attempt_time=250, **PATIENT))
         self.victim = self.cluster[3]
@@ -224,19 +219,30 @@ class HungResync(Disks):
         self.old_ceiling = ceiling(self.victim)
         self.flag = self.hanging_flag(self.victim, "HUNG_WRITER")
         self.flag.touch()
-        with self.victim.start().client() as client:
-            eventually(self.flag.read_text, "the write of the ceiling hangs")
-            eventually(lambda: all_slots_vote(client), "all slots vote")
+        self.victim.start()
+        eventually(self.flag.read_text, "the write of the ceiling hangs")
+        eventually(lambda: "in sync, and waits for a write of" in self.victim.log(), "the log says what it waits for")
 
     def test_a_killed_master_is_active_only_when_it_can_take_locks(self) -> None:
         """Danger: the operator stops the next master while this one still refuses new locks."""
-        time.sleep(1.5)  # beyond the longest wait of a comparison
+        time.sleep(0.5)
         log = self.victim.log()
         self.assertInTime("the disk does not answer" not in log, "the write counts as failed")
         self.assertNotIn("this node votes", log)
         self.flag.unlink()
         self.cluster.wait_active()
         self.assertGreater(ceiling(self.victim), self.old_ceiling)
+
+    def test_it_does_not_wait_for_later_ceilings(self) -> None:
+        """Danger: ballots rise as fast as a slow disk follows them, and a rolling restart stalls."""
+        with self.victim.client() as client:
+            client.cmd("LOCK", "asks for a higher ceiling", "v", 1)
+        for _ in range(2):  # a write has a sync for each slot of the file
+            self.flag.write_text("")
+            eventually(self.flag.read_text, "the next sync hangs")
+        self.cluster.wait_active()
+        self.assertInTime("the disk does not answer" not in self.victim.log(), "the next write counts as failed")
+        self.flag.unlink()
 
     def test_it_does_not_wait_for_a_write_that_has_failed(self) -> None:
         """Danger: with a full disk it is never ready, although holders could extend there."""
