@@ -285,6 +285,7 @@ static void test_majority_shortens_beside_an_older_master(void **state)
 	assert_int_equal(rival(f, 3), OUT_OK);
 	fixture_free(f);
 }
+
 /* Danger: a script that takes or extends is refused a key that was only ever its own or free. */
 static void test_take_that_shortens_gets_a_key_released_meanwhile(void **state)
 {
