@@ -350,9 +350,13 @@ enum mutant {
 	MUTANT_MERGE_NONE,       /* a master votes on through a change of the masters */
 	MUTANT_MERGE_ONE,        /* ... or when one of the others has reported */
 	MUTANT_MERGE_KEEPS_LIVE, /* ... and keeps locks that no blocking set holds */
-	MUTANT_MERGE_HASTY,   /* a master that was cut off goes on with the first report it gets */
-	MUTANT_COPY_REPORTED, /* a master that was removed reports what it has copied as a replica
-			       */
+	MUTANT_RIVAL_DOUBTED,    /* it doubts the lock that followed the one that it has kept */
+	MUTANT_RIVAL_HASTY, /* ... or takes that lock, and forgets a doubt that it has heard of */
+	MUTANT_RIVAL_LAST_END, /* ... or takes it with the end of the last report */
+	MUTANT_RIVAL_ROOMLESS, /* ... or stops its slot if that lock does not fit */
+	MUTANT_MERGE_HASTY,    /* a master that was cut off goes on with the first report it gets */
+	MUTANT_COPY_REPORTED,  /* a master that was removed reports what it has copied as a replica
+				*/
 	MUTANT_FORGOT_FINAL, /* a master that has just started waits for none that has no memory yet
 			      */
 	MUTANT_SYNC_UNMERGED,  /* one that does not vote yet reports to those who restart */

@@ -70,6 +70,7 @@ unit_tests = [
     ['recovery_shortened', files('test_recovery_shortened.c'), [fixture, engine_dep]],
     ['recovery_missed_extension', files('test_recovery_missed_extension.c'), [fixture, engine_dep]],
     ['recovery_shut_slot', files('test_recovery_shut_slot.c'), [fixture, engine_dep]],
+    ['recovery_first_mover', files('test_recovery_first_mover.c'), [fixture, engine_dep]],
     ['recovery_last_mover', files('test_recovery_last_mover.c'), [fixture, engine_dep]],
     ['recovery_sealed_stays', files('test_recovery_sealed_stays.c'), [fixture, engine_dep]],
     ['recovery_slow_masters', files('test_recovery_slow_masters.c'), [fixture, engine_dep]],

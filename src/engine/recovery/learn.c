@@ -4,6 +4,15 @@
  * its memory counts its own entry as one more report. */
 #include "engine/recovery/recovery.h"
 
+/* A lock or promise that nobody has prepared or written. SYNC_WRITTEN does not tell: a master that
+ * has counted a rival sets it, too. */
+static bool is_as_granted(const struct sync_entry *s)
+{
+	struct version first = {s->uid.n, s->uid.cid, 0};
+	return !(s->flags & (SYNC_SHADOW | SYNC_HEARSAY)) && version_cmp(s->vb, first) == 0 &&
+	       version_cmp(s->pb, first) == 0;
+}
+
 /* Another instance than that of the entry, or one that the other master does not know either. */
 static bool count_rival(struct engine *e, struct lease *l, const struct sync_entry *s)
 {
@@ -11,22 +20,54 @@ static bool count_rival(struct engine *e, struct lease *l, const struct sync_ent
 	if (side == NULL)
 		return false;
 	uint64_t until_ns = e->now.slow_ns + s->remaining_ns;
-	if (until_ns > side->rival_until_ns)
-		side->rival_until_ns = until_ns;
 	bool unclear = (s->flags & SYNC_SHADOW) != 0;
-	if (!unclear && side->rivals == 0)
-		side->rival = s->uid;
-	if (!unclear && ballot_eq(s->uid, side->rival)) {
-		side->rivals++;
-	} else if (!unclear && s->uid.n > side->rival.n) {
-		/* Of two the later grant is more likely to be held. */
+	/* Of two the later grant is more likely to be held. */
+	if (!unclear && (side->rivals == 0 || s->uid.n > side->rival.n)) {
+		side->intricate |= until_ns < side->rival_until_ns;
 		side->unclear += side->rivals;
 		side->rival = s->uid;
-		side->rivals = 1;
+		side->rival_confirmed = false;
+		side->rivals = 0;
+	}
+	if (!unclear && ballot_eq(s->uid, side->rival)) {
+		side->rival_confirmed |= !(s->flags & SYNC_UNCONFIRMED);
+		side->rivals++;
 	} else {
+		side->intricate |= until_ns > side->rival_until_ns;
 		side->unclear++;
 	}
+	side->intricate |= !is_as_granted(s);
+	if (until_ns > side->rival_until_ns)
+		side->rival_until_ns = until_ns;
 	return true;
+}
+
+/* Does a blocking set of before hold the later instance @s, so that nobody believes in that of the
+ * entry? A doubt may be about @s itself: it has to stay. */
+static bool is_succeeded(const struct engine *e, const struct lease *l, const struct sync_entry *s)
+{
+	const struct side *side = arena_at(&e->table.arena, l->side);
+	return side->rivals >= e->masters.blocking_before && ballot_eq(s->uid, side->rival) &&
+	       s->uid.n > l->token && !side->intricate && !(l->flags & LEASE_IN_DOUBT);
+}
+
+/* As if the entry had ended before the reports came. A repair would take T_wait, and the lock may
+ * have no majority until then. Without room the key is in doubt, and the slot goes on. */
+static bool give_way(struct engine *e, uint64_t hash, uint32_t ref, struct sync_entry last)
+{
+	if (!lease_fits_back(e, last.key.len + last.value.len))
+		return true;
+	const struct lease *l = lease_at(e, ref);
+	const struct side *side = arena_at(&e->table.arena, l->side);
+	uint8_t reports = side->rivals;
+	last.remaining_ns = side->rival_until_ns - e->now.slow_ns;
+	last.maxn = l->maxn;
+	last.flags = side->rival_confirmed ? 0 : SYNC_UNCONFIRMED;
+	lease_withdraw(e, hash, ref);
+	ref = lease_add_reported(e, hash, &last);
+	if (ref != 0)
+		lease_at(e, ref)->reports = reports;
+	return ref != 0;
 }
 
 /* Another master doubts the instance that this one knows as a promise, and knew it as a lock. A
@@ -54,7 +95,8 @@ static uint32_t fill_in_value(
 		       : ref;
 }
 
-bool learn_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
+bool learn_entry(
+	struct engine *e, const struct slot_job *j, uint64_t hash, const struct sync_entry *s)
 {
 	CHECK_SLOW(slot_is_learnt(e, slot_of(e, hash)));
 	uint32_t ref = lease_find(e, hash, s->key);
@@ -68,7 +110,9 @@ bool learn_entry(struct engine *e, uint64_t hash, const struct sync_entry *s)
 		return ref != 0 && lease_add_report(e, hash, ref, s) != 0;
 	}
 	keep_adopted(e, hash, ref, s);
-	return count_rival(e, lease_at(e, ref), s);
+	if (!count_rival(e, lease_at(e, ref), s))
+		return false;
+	return j->keeps && is_succeeded(e, l, s) ? give_way(e, hash, ref, *s) : true;
 }
 
 /* How many of the masters that reported, this one included if it kept its memory, hold what. */

@@ -170,7 +170,7 @@ static bool take_entries(struct engine *e, struct slot_job *j, struct pull *p, c
 			j->cover_n = entry.maxn;
 		if (j->kind == JOB_COMPARE)
 			compare_entry(e, hash, &entry, m->req);
-		else if (!learn_entry(e, hash, &entry))
+		else if (!learn_entry(e, j, hash, &entry))
 			return false;
 	}
 	/* Keys of one hash may be cut apart: the last one says where. */

@@ -104,7 +104,8 @@ void slot_jobs_make_room(struct engine *e);
 
 /* ---- learn.c: what reports make of a key ---- */
 /* Take in what another master reports of a key. False: no room. */
-bool learn_entry(struct engine *e, uint64_t hash, const struct sync_entry *s);
+bool learn_entry(
+	struct engine *e, const struct slot_job *j, uint64_t hash, const struct sync_entry *s);
 /* Could the reports of @missing more masters make the entry, or its rival, a lock? */
 bool learn_depends(
 	const struct engine *e, const struct slot_job *j, uint32_t ref, unsigned missing);

@@ -64,6 +64,10 @@ struct side {
 	 */
 	struct ballot rival;     /* another instance */
 	uint64_t rival_until_ns; /* slow clock: all of that has ended then */
+	bool rival_confirmed;    /* a master knows the rival as a lock */
+	bool intricate;          /* a doubt, a write, or an end that is later than the rival's */
 	uint8_t rivals, unclear; /* masters that hold the rival; that may hold anything else */
 	uint32_t probe;          /* index + 1 of a running probe of a promise, or 0 */
 };
+
+static_assert(sizeof(struct side) == 96, "three units of the arena");

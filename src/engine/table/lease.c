@@ -147,6 +147,11 @@ bool lease_has_room(const struct engine *e, size_t data_bytes)
 	       table_net_bytes(e) + more <= e->table.budgets.bytes.mine;
 }
 
+bool lease_fits_back(struct engine *e, size_t data_bytes)
+{
+	return fits_back(e, sizeof(struct lease) + data_bytes);
+}
+
 /* Each split finds its room first. Else each shard of a full node could go beyond the limit in
  * turn, and their tables would not fit again. */
 [[gnu::noinline]] static bool split_and_insert(
@@ -259,6 +264,7 @@ void learn_forget_reports(struct engine *e, struct lease *l)
 	struct side *side = arena_at(&e->table.arena, l->side);
 	side->rival = (struct ballot){};
 	side->rival_until_ns = 0;
+	side->rival_confirmed = side->intricate = false;
 	side->rivals = side->unclear = 0;
 }
 

@@ -25,6 +25,8 @@ uint32_t lease_find(struct engine *e, uint64_t hash, struct bytes key);
 bool lease_is_absent(const struct engine *e, uint64_t hash);
 /* True: this thread's part of the budgets has room for an entry with so much key and value. */
 bool lease_has_room(const struct engine *e, size_t data_bytes);
+/* The same for an entry that a master learns. It may go a little beyond the limit of bytes. */
+bool lease_fits_back(struct engine *e, size_t data_bytes);
 /* The lock that readers of this node see, or NULL. */
 struct lease *lease_shown(struct engine *e, uint64_t hash, struct bytes key);
 /* Store the promise that a TRYLOCK asks for; 0: no room. */

@@ -376,6 +376,21 @@ const struct scenario recovery_moments[] = {
 			{22, OPERATOR_2, ISOLATE, 4, 1000}, {100, OPERATOR_2, WIPE, 1, 2},
 			{690, OPERATOR_2, UNLINK, 2, 330, .leaves = N(2)}, {700, A, LOCK, 1, 400},
 			{700, B, WAITFOR, 1}, {0}}},
+	{"first-mover",
+		"one master acts by a removal first, and a key changes hands before the others do",
+		.ms = 400, .membership = true, .faults_from_ms = 39, .faults_ms = 52,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 1000, .exact = true,
+		.without = 1u << GONE, /* the lock is on a bare majority: protocol.md 2.10 */
+		.acts = ACTS{{0, A, LOCK, 2, 1000}, {10, OPERATOR, SETNODES, 1, .leaves = N(3)},
+			{39, A, RELEASE, 2}, {41, B, LOCK, 2, 1000}, {0}}},
+	{"grow-written",
+		"two masters join while a lock is held that a master may have missed, with its "
+		"write",
+		.ms = 650, .nodes = 5, .membership = true, .faults_from_ms = 3, .faults_ms = 4,
+		.max_lease_ms = 3000, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 3, 200}, {10, A, RELEASE, 3}, {20, A, LOCK, 3, 2700},
+			{30, A, UPDATE, 3}, {60, OPERATOR, SETNODES, 1, .joins = N(4) | N(5)},
+			{0}}},
 	{"sole-slots",
 		"on a slow network a second master has eight slots to learn, and a client watches "
 		"there",
