@@ -2,7 +2,7 @@
 # Which code a seed was found with; asked at every build.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--exclude', '*'], fallback: 'unknown',
     input: 'commit.h.in', output: 'commit.h')
-sim_files = files('change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
+sim_files = files('change.c', 'check.c', 'choices.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
     'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'old_file.c', 'probe.c', 'releases/present.c', 'saved.c',
     'shard_node.c', 'sim.c', 'spaced.c', 'trace.c', 'upgrades.c', 'world.c')
 node_files = ['membership/members.c', 'membership/members_change.c', 'membership/members_plan.c', 'node/restart.c']
@@ -78,7 +78,7 @@ place_sources = files('place/drawn.c', 'place/ends.c', 'place/engine_only.c', 'p
     'place/moments/queue.c', 'place/moments/recovery.c', 'place/moments/write.c',
     'place/names.c', 'place/points.c', 'place/rest.c', 'place/run.c', 'place/scenarios.c', 'place/script.c', 'place/search.c',
     'place/seen.c', 'place/snapshot.c', 'place/trouble.c', 'place/trunk.c', 'place/variants.c', 'place/waits.c',
-    'change.c', 'check.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
+    'change.c', 'check.c', 'choices.c', 'client.c', 'copies.c', 'disk.c', 'drill.c', 'epochs.c', 'faults.c', 'history.c', 'lemmas.c',
     'linear.c', 'linear_steps.c', 'liveness.c', 'mutants.c', 'net.c', 'node.c', 'observers.c', 'probe.c', 'releases/present.c', 'saved.c', 'spaced.c',
     'trace.c', 'upgrades.c', 'world.c')
 # Every object includes the stamp, so that it is built anew with the copies. ninja knows it by its relative path.
