@@ -365,10 +365,25 @@ static void check_granted(struct world *w, const struct call *call, const struct
 	w->sums.grants++;
 }
 
+/* A holder that takes its lock anew may have written over its value, without an answer. HELD then
+ * means the same as NOTOWNER, and check_not_owner() judges it. */
+static bool retakes_after_a_write(const struct world *w, const struct call *call)
+{
+	const struct history *h = &w->history;
+	if (call->kind != OP_LOCK || !call->exact)
+		return false;
+	for (const struct record *o = h->record; o < h->record + h->records; o++)
+		if (o->kind == OP_UPDATE && o->value == call->value &&
+			(o->optional || o->outcome == OUT_OK))
+			return true;
+	return false;
+}
+
 /* A holder who is told that there is nothing to hold, or that another one holds it. */
 static void check_denied(struct world *w, const struct call *call, const struct result *r)
 {
-	bool to_another = r->outcome == OUT_HELD && call->idempotent && !world_is_mixed(w);
+	bool to_another = r->outcome == OUT_HELD && call->idempotent && !world_is_mixed(w) &&
+			  !retakes_after_a_write(w, call);
 	if (call->client >= CLIENTS_MAX || !call->own_value ||
 		(r->outcome != OUT_NOTFOUND && !to_another))
 		return;
@@ -390,12 +405,13 @@ static void check_free_refused(struct world *w, const struct call *call, const s
 /* A holder hears NOTOWNER only when its value is written over for good. */
 static void check_not_owner(struct world *w, const struct call *call, const struct result *r)
 {
-	if (call->client >= CLIENTS_MAX || !call->own_value || call->kind != OP_EXTEND ||
-		w->swarm.back_ppm != 0 || world_is_mixed(w))
+	bool renews = call->kind == OP_EXTEND || (call->kind == OP_LOCK && call->exact);
+	if (call->client >= CLIENTS_MAX || !call->own_value || !renews || w->swarm.back_ppm != 0 ||
+		world_is_mixed(w))
 		return;
 	struct client *c = &w->client[call->client];
 	bool holds = client_believes(w, c) && (!call->has_token || call->token == c->belief.token);
-	if (r->outcome == OUT_NOTOWNER && holds) {
+	if ((r->outcome == OUT_NOTOWNER || r->outcome == OUT_HELD) && holds) {
 		c->lost_value = call->value;
 		c->lost_token = c->belief.token;
 	}

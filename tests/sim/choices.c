@@ -2,6 +2,8 @@
  * again elsewhere, and use values that are not theirs. */
 #include "sim.h"
 
+#define LAST_MOMENT_NS (8 * MS) /* of a lease: about the time that it takes to shorten one */
+
 static uint32_t some_ttl(struct world *w)
 {
 	uint32_t most = w->swarm.ttl_ms;
@@ -21,6 +23,18 @@ static bool is_value_of_some_client(const struct world *w, uint32_t value)
 	return false;
 }
 
+/* Others who write would have been told of a longer lease than their own. */
+static bool may_shorten(const struct world *w, unsigned id)
+{
+	return w->opt->shorten && !w->shard_level && w->swarm.writers == 0 &&
+	       !node_is_older(&w->node[id]);
+}
+
+static bool shortens(struct world *w, const struct call *call)
+{
+	return call->has_ttl && may_shorten(w, call->node) && below(w, 2) == 0;
+}
+
 static void ask_as_holder(struct world *w, struct client *c, struct call *call, unsigned dice)
 {
 	call->key = c->belief.key;
@@ -31,9 +45,7 @@ static void ask_as_holder(struct world *w, struct client *c, struct call *call, 
 	call->token = c->belief.token;
 	call->has_ttl = call->kind == OP_EXTEND || (call->kind == OP_UPDATE && dice % 2 == 0);
 	call->ttl_ms = call->has_ttl ? some_ttl(w) : 0;
-	/* Others who write would have been told of a longer lease than their own. */
-	call->exact = w->opt->shorten && !w->shard_level && w->swarm.writers == 0 &&
-		      call->has_ttl && !node_is_older(&w->node[call->node]) && below(w, 2) == 0;
+	call->exact = shortens(w, call);
 	bool of_this_lock = c->void_value != 0 &&
 			    client_first_value(c->void_value) == client_first_value(c->value);
 	if (call->kind == OP_RELEASE && of_this_lock && chance(w, w->swarm.void_ppm)) {
@@ -69,6 +81,32 @@ static void ask_for_lock(struct world *w, struct client *c, struct call *call)
 	}
 	call->key = c->key;
 	call->value = c->value;
+	call->exact = call->idempotent && !call->wait && shortens(w, call);
+}
+
+/* What is left of the lease that it believes in, on its own clock. */
+static uint64_t left_ns(const struct world *w, const struct client *c)
+{
+	return c->belief.until_own - clock_read(&c->clock, w->now);
+}
+
+/* A script that takes or extends. At the last moment the lease may end while it is shortened. */
+static void ask_to_retake(struct world *w, const struct client *c, struct call *call)
+{
+	call->key = c->belief.key;
+	call->value = c->value;
+	call->own_value = call->idempotent = call->exact = call->has_ttl = true;
+	call->ttl_ms = left_ns(w, c) > LAST_MOMENT_NS ? some_ttl(w) : 1 + (uint32_t)below(w, 2);
+}
+
+static bool sleeps_until_the_last_moment(struct world *w, unsigned i, unsigned id)
+{
+	struct client *c = &w->client[i];
+	if (!may_shorten(w, id) || !client_believes(w, c) || left_ns(w, c) <= LAST_MOMENT_NS ||
+		!chance(w, 200000))
+		return false;
+	world_push(w, w->now + left_ns(w, c) - below(w, LAST_MOMENT_NS), ITEM_WAKE, 0, i, ++c->gen);
+	return true;
 }
 
 /* BREAK: the grant that some client believes in, which nothing can be said of from then on, or one
@@ -155,9 +193,10 @@ static void ask_as_writer(struct world *w, struct client *c, struct call *call)
 	c->seen_token = 0;
 }
 
-enum part { PART_HOLDER, PART_WRITER, PART_AGAIN, PART_STRANGER, PART_LOCKER };
+enum part { PART_HOLDER, PART_RETAKER, PART_WRITER, PART_AGAIN, PART_STRANGER, PART_LOCKER };
 
-static enum part choose(struct world *w, unsigned i, unsigned dice, enum op_kind *ret_kind)
+static enum part choose(
+	struct world *w, unsigned i, unsigned id, unsigned dice, enum op_kind *ret_kind)
 {
 	const struct client *c = &w->client[i];
 	bool holds = client_believes(w, c);
@@ -168,6 +207,8 @@ static enum part choose(struct world *w, unsigned i, unsigned dice, enum op_kind
 		*ret_kind = c->seen_token != 0 ? OP_UPDATE : OP_READ_QUORUM;
 		return PART_WRITER;
 	}
+	if (holds && may_shorten(w, id) && (left_ns(w, c) <= LAST_MOMENT_NS || chance(w, 150000)))
+		return PART_RETAKER;
 	if (holds && dice < 85) {
 		*ret_kind = dice < 35   ? w->swarm.registers ? OP_UPDATE : OP_RELEASE
 			    : dice < 58 ? OP_EXTEND
@@ -207,9 +248,11 @@ void client_wake(struct world *w, unsigned i)
 	if (w->calm || c->probe || c->call != CALLS_MAX)
 		return;
 	unsigned id = node_to_ask(w, i);
+	if (sleeps_until_the_last_moment(w, i, id))
+		return;
 	unsigned dice = (unsigned)below(w, 100);
 	enum op_kind kind = OP_LOCK;
-	enum part part = choose(w, i, dice, &kind);
+	enum part part = choose(w, i, id, dice, &kind);
 	struct call *call = w->node[id].up ? ask_new(w, i, id, kind) : NULL;
 	if (call == NULL) {
 		client_think(w, i);
@@ -218,6 +261,9 @@ void client_wake(struct world *w, unsigned i)
 	switch (part) {
 	case PART_HOLDER:
 		ask_as_holder(w, c, call, dice);
+		break;
+	case PART_RETAKER:
+		ask_to_retake(w, c, call);
 		break;
 	case PART_WRITER:
 		ask_as_writer(w, c, call);

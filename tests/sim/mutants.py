@@ -19,7 +19,7 @@ BUILD = os.path.join(ROOT, "build-torture")
 EVENTS = 20000
 # Found within a few seeds: they show that the judges of the random runs are awake.
 FEW = ("trylock-overwrites", "update-sticky", "heal-never", "clock-fast", "gate-off", "copy-lease-anew",
-       "clean-outdated")
+       "clean-outdated", "shorten-unlocked")
 FEW_RUNS = 200
 # Clocks beyond the bound that the engines are told must break mutual exclusion: the judges see time.
 CLOCKS_LIE, LYING = "clocks-lie", ["--lie", "100000"]
@@ -111,6 +111,7 @@ def simulate(sim, names, seed, runs, seconds, drill=None):
     words = [sim, "--seed", str(seed), "--runs", str(runs), "--events", str(EVENTS)]
     words += LYING if names == CLOCKS_LIE else ["--mutant", names] if names else []
     words += ["--drill", drill] if drill else []
+    words += ["--shorten"] if names == "shorten-unlocked" else []
     words += ["--mixed"] if drill == MIXED else []
     with tempfile.TemporaryFile("w+") as out:
         child = subprocess.Popen(
