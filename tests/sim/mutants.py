@@ -86,7 +86,7 @@ def build():
 def rules():
     """name -> what is broken, from the comments of the switches."""
     with open(RULES, encoding="utf-8") as f:
-        found = re.findall(r"MUTANT_([A-Z_]+),\s*/\* (.*?) \*/", f.read(), re.S)
+        found = re.findall(r"MUTANT_([A-Z_]+),\s*/\* (.*?)\s\*/", f.read(), re.S)
     return {name.lower().replace("_", "-"): " ".join(what.split()) for name, what in found}
 
 

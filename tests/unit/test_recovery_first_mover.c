@@ -91,7 +91,7 @@ static void next_lock_has_the_latest_reported_end(void **)
 	fixture_run_ms(f, 50);
 	fixture_let_go(f);
 	fixture_lose(f, 1, 2, MSG_SYNC); /* no comparison brings that end */
-	fixture_run_ms(f, 2 * LEASE_MS);
+	fixture_run_ms(f, LEASE_MS + 500);
 	fixture_assert_copy(f, 1, "k", "last");
 	fixture_free(f);
 }
