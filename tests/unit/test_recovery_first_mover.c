@@ -96,6 +96,29 @@ static void next_lock_has_the_latest_reported_end(void **)
 	fixture_free(f);
 }
 
+/* Only the first report tells of a PREPARE. A copy made from the last one would not refuse earlier
+ * ballots. */
+static void prepared_lock_is_not_taken_from_the_last_report(void **)
+{
+	struct fixture *f = fixture_new_masters(3, 3, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	m = fixture_next(&m, 0, 3);
+	fixture_lock_ok(f, 2, "k", "first", LEASE_MS);
+	fixture_run_ms(f, 20);
+	fixture_config(f, 1, &m);
+	change_hands(f, 2, "first", "last");
+	fixture_promise_to_rival(f, 2, "k");
+	fixture_lose(f, 1, 3, MSG_SYNC);
+	fixture_config(f, 2, &m);
+	fixture_config(f, 3, &m);
+	fixture_run_ms(f, 50);
+	fixture_let_go(f);
+	while (fixture_stats(f, 1).slots_voting == 0)
+		fixture_run_ms(f, 1);
+	assert_int_equal(fixture_stats(f, 1).shadows, 1);
+	fixture_free(f);
+}
+
 /* Masters 2 to 4 grant the lock, and 2 only doubts it after a restart. Master 1 must count that
  * doubt: two holders of four alone are no lock. */
 static void doubt_counts_beside_the_next_lock(void **)
@@ -168,6 +191,7 @@ int main(void)
 		cmocka_unit_test(next_holder_keeps_its_lock_with_four_masters),
 		cmocka_unit_test(next_lock_ends_with_its_own_lease),
 		cmocka_unit_test(next_lock_has_the_latest_reported_end),
+		cmocka_unit_test(prepared_lock_is_not_taken_from_the_last_report),
 		cmocka_unit_test(doubt_counts_beside_the_next_lock),
 		cmocka_unit_test(next_locks_without_room_stop_no_slot),
 	};
