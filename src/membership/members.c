@@ -318,7 +318,7 @@ static void go_on(struct members *m, uint64_t now_ns)
 static void hear_progress(struct members *m, uint8_t from, const struct config_msg *msg)
 {
 	struct members_peer *p = &m->peers[from];
-	if (msg->epoch < p->epoch)
+	if (msg->epoch < p->epoch || (msg->epoch == p->epoch && msg->moved_epoch < p->moved_epoch))
 		return; /* overtaken */
 	p->epoch = msg->epoch;
 	p->moved_epoch = msg->moved_epoch;

@@ -354,6 +354,7 @@ enum mutant {
 	MUTANT_RIVAL_HASTY, /* ... or takes that lock, and forgets a doubt that it has heard of */
 	MUTANT_RIVAL_LAST_END, /* ... or takes it with the end of the last report */
 	MUTANT_RIVAL_ROOMLESS, /* ... or stops its slot if that lock does not fit */
+	MUTANT_ROOM_REPLACED,  /* entries that a page of a report has replaced still take room */
 	MUTANT_MERGE_HASTY,    /* a master that was cut off goes on with the first report it gets */
 	MUTANT_COPY_REPORTED,  /* a master that was removed reports what it has copied as a replica
 				*/
@@ -394,6 +395,7 @@ enum mutant {
 	MUTANT_EMPTY_UNFOLLOWED,  /* ... beside a node that would not keep it */
 	MUTANT_EMPTY_DISPUTED,    /* ... while the nodes differ about their addresses */
 	MUTANT_EMPTY_ADDRESSES,   /* ... brings the addresses of its proposer */
+	MUTANT_NEWS_OVERTAKEN,    /* late news say that a peer does not act by its epoch yet */
 	MUTANT_NEWS_WAIT,         /* a node tells no epoch while its disk fails */
 	/* replicas, 2.9 */
 	MUTANT_COPY_GAP_IGNORED,  /* every log goes on where another ended */

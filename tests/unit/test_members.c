@@ -181,6 +181,20 @@ static void test_members_news_of_a_durable_epoch_wait_for_no_write(void **state)
 	assert_silent(1);
 }
 
+/* Else the shards would leave that peer out until the next news, half a second later. */
+static void test_members_overtaken_news_do_not_take_a_peer_back(void **)
+{
+	world(3, 0, 3);
+	struct config_msg news = proposal(5, 2, 3);
+	news = (struct config_msg){
+		.kind = CONFIG_NEWS, .epoch = 2, .moved_epoch = 2, .config = news.config};
+	tell(1, 2, &news);
+	assert_int_equal(members_peer(w.m[1], 2)->moved_epoch, 2);
+	news.moved_epoch = 1;
+	tell(1, 2, &news);
+	assert_int_equal(members_peer(w.m[1], 2)->moved_epoch, 2);
+}
+
 static void test_members_a_write_is_frozen_until_it_is_done(void **state)
 {
 	(void)state;
@@ -473,6 +487,7 @@ int main(void)
 		cmocka_unit_test(test_members_other_epochs_are_answered_with_news),
 		cmocka_unit_test(test_members_news_are_durable_before_they_count),
 		cmocka_unit_test(test_members_news_of_a_durable_epoch_wait_for_no_write),
+		cmocka_unit_test(test_members_overtaken_news_do_not_take_a_peer_back),
 		cmocka_unit_test(test_members_a_write_is_frozen_until_it_is_done),
 		cmocka_unit_test(test_members_few_messages_wait_for_a_node),
 		cmocka_unit_test(test_members_forgetful_abstains_once),

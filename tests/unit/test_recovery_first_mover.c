@@ -184,6 +184,51 @@ static void next_locks_without_room_stop_no_slot(void **)
 	fixture_free(f);
 }
 
+static void small_masters(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	cfg->max_bytes = 100000;
+}
+
+static const char *key_of(char key[FIXTURE_KEY_BYTES], unsigned i)
+{
+	(void)snprintf(key, FIXTURE_KEY_BYTES, "k%u", i);
+	return key;
+}
+
+/* All masters have room for all locks. A slot that started over would not vote for T_att. */
+static void replaced_locks_leave_their_room_to_the_same_page(void **)
+{
+	enum { CHANGED = 500, NEW = 10 };
+	struct fixture *f = fixture_new_masters(3, 3, small_masters);
+	struct engine_members m = fixture_members(f, 1);
+	char key[FIXTURE_KEY_BYTES];
+	unsigned keys = 0;
+	m = fixture_next(&m, 0, 3);
+	while (fixture_await(f, fixture_lock(f, 2, key_of(key, keys), "a", 60000)) == OUT_OK) {
+		f->n_results = 0;
+		keys++;
+	}
+	assert_true(keys >= CHANGED + NEW);
+	for (unsigned i = keys - NEW; i < keys; i++)
+		assert_true(fixture_is_ok(f, fixture_release(f, 2, key_of(key, i), "a")));
+	fixture_config(f, 1, &m);
+	for (unsigned i = 0; i < CHANGED; i++) {
+		assert_true(fixture_is_ok(f, fixture_release(f, 2, key_of(key, i), "a")));
+		fixture_lock_ok(f, 2, key, "b", 60000);
+		f->n_results = 0;
+	}
+	for (unsigned i = keys; i < keys + NEW; i++)
+		fixture_lock_ok(f, 2, key_of(key, i), "b", 60000);
+	fixture_config(f, 2, &m);
+	fixture_config(f, 3, &m);
+	fixture_run_ms(f, 100);
+	assert_int_equal(fixture_stats(f, 1).sync_full, 0);
+	assert_int_equal(fixture_stats(f, 1).slots_voting, 1);
+	assert_int_equal(fixture_stats(f, 1).shadows, 0);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -194,6 +239,7 @@ int main(void)
 		cmocka_unit_test(prepared_lock_is_not_taken_from_the_last_report),
 		cmocka_unit_test(doubt_counts_beside_the_next_lock),
 		cmocka_unit_test(next_locks_without_room_stop_no_slot),
+		cmocka_unit_test(replaced_locks_leave_their_room_to_the_same_page),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

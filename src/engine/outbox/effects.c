@@ -22,6 +22,14 @@ void block_dispose(struct engine *e, uint32_t ref, size_t bytes)
 	e->out.limbo[e->out.n_limbo++] = (struct block){ref, (uint32_t)bytes};
 }
 
+uint64_t blocks_disposed_bytes(const struct engine *e)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < e->out.n_limbo; i++)
+		bytes += arena_block_bytes(e->out.limbo[i].bytes);
+	return bytes - e->table.disposed_texts_bytes;
+}
+
 void blocks_free(struct engine *e)
 {
 	if (__builtin_expect(e->out.n_limbo == 0, 1))

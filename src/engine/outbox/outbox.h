@@ -51,6 +51,8 @@ struct effect *effect_new(struct engine *e, enum effect_type type);
 bool effects_room(const struct engine *e);
 /* Free a block at the next step: effects of this one may point into it. */
 void block_dispose(struct engine *e, uint32_t ref, size_t bytes);
+/* What this step has disposed of so far, without texts. */
+uint64_t blocks_disposed_bytes(const struct engine *e);
 /* Free what the last step disposed of. */
 void blocks_free(struct engine *e);
 /* A block for the texts of an operation, a ticket or a repair; 0: none. Their pools bound these

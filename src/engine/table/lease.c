@@ -108,11 +108,12 @@ enum { BACK_SLACK_BYTES = 9 * 1024 };
 
 /* What is taken back may go a little beyond the limit. The first master to report may have old,
  * longer values. And a name that found no room before may come now, and double the directory of
- * names, which is hardly larger than that of the entries. */
+ * names, which is hardly larger than that of the entries. What the same page has replaced does not
+ * count. */
 [[gnu::noinline]] static bool fits_back(struct engine *e, size_t more)
 {
 	size_t beyond = BACK_SLACK_BYTES + map_directory_bytes(&e->table.leases);
-	uint64_t net = table_net_bytes(e) + more;
+	uint64_t net = table_net_bytes(e) - blocks_disposed_bytes(e) + more;
 	return net <= beyond || budget_fits(&e->table.budgets.bytes, net - beyond);
 }
 
