@@ -30,9 +30,17 @@ static void run_until_idle(struct world *w, unsigned client)
 		run_for(w, MS);
 }
 
+/* The steps end when the lock is lost, which is the holder's fault only if it has asked too late.
+ */
 static bool holds(const struct spaced *s)
 {
-	return !s->w->over && client_believes(s->w, &s->w->client[s->holder]);
+	const struct client *c = &s->w->client[s->holder];
+	if (!s->w->over && client_has_lapsed(s->w, c))
+		violation(s->w, RUN_STUCK,
+			"extend: token %" PRIu64
+			" of key %u has run out over an EXTEND: outcome %u",
+			c->token, s->key, c->outcome);
+	return !s->w->over && client_believes(s->w, c);
 }
 
 /* Nobody holds the key: a client gets it within a second. */

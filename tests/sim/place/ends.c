@@ -61,21 +61,32 @@ struct holder {
 	bool asked, extended;
 };
 
+/* A change of the masters may wait T_promise for a coordinator that has crashed (protocol.md 4). */
+static uint64_t extend_within_ns(const struct world *w)
+{
+	bool excused = run.scenario->varied && run.traits.changes && run.plan->n > 0;
+	return (EXTEND_WITHIN_MS + (excused ? UINT64_C(2) * w->node[1].cfg.attempt_ms : 0)) * MS;
+}
+
 /* The client extends its lock, and then gives it up. */
 static void use_lock(struct world *w, unsigned i, struct holder *h)
 {
-	const struct client *c = &w->client[i];
+	struct client *c = &w->client[i];
 	if (!is_idle(c))
 		return;
+	if (!h->asked)
+		c->due_own = 0; /* the script has its own judge */
 	if (h->asked && c->outcome == OUT_OK)
 		h->extended = true;
 	bool believes = client_believes(w, c);
-	bool late = h->asked && !h->extended && w->now > h->first + EXTEND_WITHIN_MS * MS;
-	if (h->asked && !h->extended && h->tries >= TRIES_MIN && (late || !believes)) {
+	bool late = h->asked && w->now > h->first + EXTEND_WITHIN_MS * MS;
+	bool fails = h->extended ? w->now > h->first + extend_within_ns(w)
+				 : h->tries >= TRIES_MIN && (late || !believes);
+	if (fails || client_has_lapsed(w, c)) {
 		violation(w, RUN_STUCK,
 			"extend: client %u holds token %" PRIu64
-			" of key %u and cannot extend it: outcome %u",
-			i, c->token, c->belief.key, c->outcome);
+			" of key %u and cannot extend it for %" PRIu64 " ms: outcome %u",
+			i, c->token, c->belief.key, (w->now - h->first) / MS, c->outcome);
 		return;
 	}
 	if (!believes) {

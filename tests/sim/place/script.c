@@ -199,8 +199,10 @@ static void holder_failed(struct world *w, unsigned i, const struct act *a)
 		return;
 	if (run.touched >> a->node & 1)
 		return;
-	violation(w, RUN_STUCK, "%s: client %u has asked in time, and hears outcome %u",
-		a->what == RELEASE ? "release" : "extend", i, w->client[i].outcome);
+	violation(w, RUN_STUCK, "%s: client %u has asked in time, and %shears outcome %u",
+		a->what == RELEASE ? "release" : "extend", i,
+		client_has_lapsed(w, &w->client[i]) ? "after its lease " : "",
+		w->client[i].outcome);
 }
 
 /* The client has heard an answer to its present act. */
@@ -214,7 +216,8 @@ static void take_answer(struct world *w, unsigned i, const struct act *a)
 	bool holds = a->what == EXTEND || a->what == RELEASE;
 	if ((a->what == EXTEND || a->what == UPDATE) && ok)
 		trouble_extended(w, i);
-	else if (holds && !ok && c->outcome != OUT_NOTOWNER) /* check.c judges that */
+	bool fails = !ok || client_has_lapsed(w, c);
+	if (holds && fails && c->outcome != OUT_NOTOWNER) /* check.c judges that */
 		holder_failed(w, i, a);
 	if (a->what == EXTEND && a->until != 0 && w->now + a->every * MS < after(a->until) &&
 		client_believes(w, c))
