@@ -69,27 +69,40 @@ static void next_lock_ends_with_its_own_lease(void **)
 	fixture_free(f);
 }
 
-/* The renewal has reached only the master that reports first, and its client has had no answer. */
-static void next_lock_has_the_latest_reported_end(void **)
+/* Master 3 leaves. Only master 1 acts by that, and then the key changes hands. */
+static struct fixture *first_master_moves(struct engine_members *ret)
 {
 	struct fixture *f = fixture_new_masters(3, 3, fixture_one_slot);
 	struct engine_members m = fixture_members(f, 1);
-	m = fixture_next(&m, 0, 3);
+	*ret = fixture_next(&m, 0, 3);
 	fixture_lock_ok(f, 2, "k", "first", LEASE_MS);
 	fixture_run_ms(f, 20);
-	fixture_config(f, 1, &m);
+	fixture_config(f, 1, ret);
 	change_hands(f, 2, "first", "last");
+	return f;
+}
+
+static void second_master_reports_first(struct fixture *f, const struct engine_members *m)
+{
+	fixture_lose(f, 1, 3, MSG_SYNC);
+	fixture_config(f, 2, m);
+	fixture_config(f, 3, m);
+	fixture_run_ms(f, 50);
+	fixture_let_go(f);
+}
+
+/* The renewal has reached only the master that reports first, and its client has had no answer. */
+static void next_lock_has_the_latest_reported_end(void **)
+{
+	struct engine_members m;
+	struct fixture *f = first_master_moves(&m);
 	fixture_msg(f, 3, 2,
 		(struct msg){.type = MSG_EXTEND,
 			.flags = MSG_HAS_VALUE,
 			.key = bytes_str("k"),
 			.value = bytes_str("last"),
 			.lease_ms = 60000});
-	fixture_lose(f, 1, 3, MSG_SYNC);
-	fixture_config(f, 2, &m);
-	fixture_config(f, 3, &m);
-	fixture_run_ms(f, 50);
-	fixture_let_go(f);
+	second_master_reports_first(f, &m);
 	fixture_lose(f, 1, 2, MSG_SYNC); /* no comparison brings that end */
 	fixture_run_ms(f, LEASE_MS + 500);
 	fixture_assert_copy(f, 1, "k", "last");
@@ -100,19 +113,10 @@ static void next_lock_has_the_latest_reported_end(void **)
  * ballots. */
 static void prepared_lock_is_not_taken_from_the_last_report(void **)
 {
-	struct fixture *f = fixture_new_masters(3, 3, fixture_one_slot);
-	struct engine_members m = fixture_members(f, 1);
-	m = fixture_next(&m, 0, 3);
-	fixture_lock_ok(f, 2, "k", "first", LEASE_MS);
-	fixture_run_ms(f, 20);
-	fixture_config(f, 1, &m);
-	change_hands(f, 2, "first", "last");
+	struct engine_members m;
+	struct fixture *f = first_master_moves(&m);
 	fixture_promise_to_rival(f, 2, "k");
-	fixture_lose(f, 1, 3, MSG_SYNC);
-	fixture_config(f, 2, &m);
-	fixture_config(f, 3, &m);
-	fixture_run_ms(f, 50);
-	fixture_let_go(f);
+	second_master_reports_first(f, &m);
 	while (fixture_stats(f, 1).slots_voting == 0)
 		fixture_run_ms(f, 1);
 	assert_int_equal(fixture_stats(f, 1).shadows, 1);
