@@ -65,6 +65,7 @@ enum mutant {
 	MUTANT_SPLIT_PAUSES,          /* the winner of a split pauses as long as its rivals */
 	MUTANT_SPLIT_HASTY,           /* ... or these pause for less than a round */
 	MUTANT_SPLIT_UNDECIDED,       /* a master that does not vote decides a split */
+	MUTANT_SPLIT_TIED,            /* two winners of a split keep their promises for good */
 	MUTANT_SPLIT_HOPELESS,        /* a coordinator with too few voters keeps its promises */
 	MUTANT_SPLIT_WITH_COPY,       /* ... or takes a dead copy for a rival */
 	MUTANT_SPLIT_WITH_DOUBT,      /* ... or a master in doubt for a voter */

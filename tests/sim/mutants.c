@@ -54,6 +54,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SPLIT_PAUSES] = "split-pauses",
 	[MUTANT_SPLIT_HASTY] = "split-hasty",
 	[MUTANT_SPLIT_UNDECIDED] = "split-undecided",
+	[MUTANT_SPLIT_TIED] = "split-tied",
 	[MUTANT_SPLIT_HOPELESS] = "split-hopeless",
 	[MUTANT_SPLIT_WITH_COPY] = "split-with-copy",
 	[MUTANT_SPLIT_WITH_DOUBT] = "split-with-doubt",

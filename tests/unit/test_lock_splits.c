@@ -69,6 +69,42 @@ static void far_rivals_need_two_rounds(void **state)
 	assert_decided_within(far_apart(5, 146, NULL), 5, 650);
 }
 
+/* Nodes 1 and 2 each lack a link to another master, so for some keys each has its own decider.
+ * Danger: both win the split, each keeps two votes of four, and nobody gets the free key. */
+static void assert_one_winner_gives_way(unsigned masters, bool waits)
+{
+	struct fixture *f = far_apart(masters, 5, NULL);
+	if (masters == 5)
+		fixture_crash(f, 5);
+	fixture_sever(f, 1, 4);
+	fixture_sever(f, 2, 3);
+	for (unsigned k = 0; k < 4 * KEYS; k++) {
+		char key[24];
+		(void)snprintf(key, sizeof key, "k%u", k);
+		uint64_t tags[2];
+		for (unsigned i = 0; i < 2; i++)
+			tags[i] = waits ? fixture_lock_wait(f, 1 + i, key, "v", TTL_MS, WAIT_MS)
+					: fixture_lock(f, 1 + i, key, "v", TTL_MS);
+		fixture_run_ms(f, 200);
+		assert_int_equal(fixture_is_ok(f, tags[0]) + fixture_is_ok(f, tags[1]), 1);
+	}
+	fixture_free(f);
+}
+
+static void two_winners_do_not_keep_a_free_key_from_each_other(void **state)
+{
+	(void)state;
+	assert_one_winner_gives_way(4, false);
+	assert_one_winner_gives_way(4, true);
+}
+
+static void two_winners_beside_a_dead_master_do_not_either(void **state)
+{
+	(void)state;
+	assert_one_winner_gives_way(5, false);
+	assert_one_winner_gives_way(5, true);
+}
+
 /* Node @hopeless is linked to a majority, but to too few voters. Nodes 1 and 2 reach enough.
  * Danger: its waiter keeps a promise through all its attempts, and nobody gets the key. */
 static void assert_no_key_is_shut_by(struct fixture *f, unsigned hopeless)
@@ -111,6 +147,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(master_below_its_ceiling_decides_no_split),
 		cmocka_unit_test(far_rivals_need_two_rounds),
+		cmocka_unit_test(two_winners_do_not_keep_a_free_key_from_each_other),
+		cmocka_unit_test(two_winners_beside_a_dead_master_do_not_either),
 		cmocka_unit_test(waiter_beside_a_full_disk_shuts_no_key),
 		cmocka_unit_test(waiter_beside_a_restarted_master_shuts_no_key),
 	};

@@ -367,6 +367,18 @@ static bool can_win(const struct engine *e, const struct op *op, const struct fa
 	return voters >= e->masters.majority;
 }
 
+/* A rival may reach an earlier master than the one that decides here, and take itself for the
+ * winner as well. Of four votes each would keep two for good, so this coordinator keeps its
+ * promises only once in a row. Of three masters the third decides between two such winners. */
+static bool wins_split(const struct engine *e, const struct op *op, const struct failure *f)
+{
+	unsigned decider = deciding_master(e, op);
+	bool may_tie = e->cfg.n_masters > 3 && decider != first_master(e, op);
+	if (may_tie && op->prev.n != 0)
+		return false;
+	return can_win(e, op, f) && op->verdicts[decider] == VERDICT_ACK;
+}
+
 /* A busy key of the same bucket may overtake each ballot on its way. Then the next one begins
  * ahead. The rest after a lead is longer than the lead, so that the clocks catch up. */
 static bool take_lead(struct engine *e, const struct op *op, const struct failure *f)
@@ -385,7 +397,7 @@ static bool take_lead(struct engine *e, const struct op *op, const struct failur
 
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
-	bool keeps_seat = can_win(e, op, f) && op->verdicts[deciding_master(e, op)] == VERDICT_ACK;
+	bool keeps_seat = wins_split(e, op, f);
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	bool goes_on = keeps_seat || !stands_back(e, op);
 	bool leads = goes_on && f->stale && take_lead(e, op, f);

@@ -16,6 +16,11 @@ static unsigned first_of(const struct engine *e, const struct op *op, uint16_t m
 	return best;
 }
 
+unsigned first_master(const struct engine *e, const struct op *op)
+{
+	return first_of(e, op, UINT16_MAX);
+}
+
 unsigned deciding_master(const struct engine *e, const struct op *op)
 {
 	uint16_t mask = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);

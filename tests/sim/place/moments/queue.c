@@ -382,4 +382,12 @@ const struct scenario queue_moments[] = {
 			{2300, A, RELEASE, 1}, {2302, F, LOCK_WAIT, 3, 4000},
 			{2304, A, LOCK_WAIT, 1, 4000}, {2340, B, RELEASE, 1}, {2380, C, RELEASE, 1},
 			{2420, D, RELEASE, 1}, {2460, E, RELEASE, 1}, {0}}},
+	{"two-winners",
+		"a lease ends, and one of two waiters has no link to the master that decides a "
+		"split",
+		.ms = 622, .masters = 4, .faults_from_ms = 98, .faults_ms = 110,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 2, 100}, {5, B, LOCK_WAIT, 3, 50},
+			{29, A, LOCK_WAIT, 2, 50}, {29, OPERATOR, SEVER, 3, 600, .leaves = N(1)},
+			{352, A, WAITFOR, 1}, {0}}},
 	{0}};
