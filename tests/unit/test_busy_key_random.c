@@ -1,9 +1,11 @@
 /* Clients wait for one key, hold it and release it, again and again. A seed draws the distances
- * between the masters and the clients' habits. Danger: one of them is never served.
+ * between the masters and the clients' habits. Danger: one of them is never served, or none.
  * About one seed of 10,000 meets the limit for idempotent waiters in protocol.md 4, such as 7092.
+ * With broken links one of 1,000 meets that for far rivals, such as 622.
  * usage: test_busy_key_random [RUNS [FIRST-SEED]] */
 #include "cluster_fixture.h"
 
+#include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,12 +18,20 @@
 
 enum { CLIENTS_MAX = 5, LEASE_MS = 3000, WAIT_MS = 60000, MORE_MS = 6000, RESULTS_KEPT = 64 };
 
-enum fate { NO_FAULT, MASTER_IS_AWAY, MASTER_DIES, MASTER_LOSES_POWER, MASTER_RESTARTS };
+enum fate {
+	NO_FAULT,
+	MASTER_IS_AWAY,
+	MASTER_DIES,
+	MASTER_LOSES_POWER,
+	MASTER_RESTARTS,
+	LINKS_BREAK
+};
 enum client_state { IDLE, WAITS, HOLDS, RELEASES };
 
 struct client {
 	unsigned node, hold_ms, pause_ms;
 	bool idempotent;
+	bool polls; /* it asks without WAIT, again and again */
 	enum client_state state;
 	unsigned state_ms; /* since when */
 	uint64_t tag;      /* of its request; 0: it has to ask */
@@ -36,7 +46,8 @@ static struct trial {
 	char key[8];
 	struct client clients[CLIENTS_MAX];
 	unsigned n_clients, serial, now_ms, way_ms;
-	unsigned gone; /* the node that clients have left; 0: none */
+	unsigned gone;       /* the node that clients have left; 0: none */
+	unsigned granted_ms; /* the last lock */
 } t;
 
 static unsigned draw(unsigned bound)
@@ -78,6 +89,7 @@ static void enter(struct client *c, enum client_state state)
 {
 	c->state = state;
 	c->state_ms = t.now_ms;
+	t.granted_ms = state == HOLDS ? t.now_ms : t.granted_ms;
 	c->tag = 0;
 	c->repeats = false;
 }
@@ -96,6 +108,8 @@ static uint64_t ask(const struct client *c)
 {
 	if (c->state == RELEASES)
 		return fixture_release(t.f, c->node, t.key, c->value);
+	if (c->polls)
+		return fixture_lock(t.f, c->node, t.key, c->value, LEASE_MS);
 	if (c->idempotent || c->repeats)
 		return fixture_lock_idempotent(t.f, c->node, t.key, c->value, LEASE_MS, WAIT_MS);
 	return fixture_lock_wait(t.f, c->node, t.key, c->value, LEASE_MS, WAIT_MS);
@@ -106,7 +120,7 @@ static void answered(struct client *c, enum outcome outcome)
 	bool is_gone = outcome == OUT_NOTFOUND || outcome == OUT_NOTOWNER;
 	if (c->state == WAITS && outcome == OUT_OK)
 		enter(c, HOLDS);
-	else if (c->state == RELEASES && (outcome == OUT_OK || is_gone))
+	else if (c->state == RELEASES ? outcome == OUT_OK || is_gone : c->polls)
 		enter(c, IDLE);
 	else
 		repeat_elsewhere(c);
@@ -201,11 +215,44 @@ static bool all_are_served(unsigned seed, enum fate fate)
 	return served;
 }
 
+/* Four masters are up, and each lacks a link to one other at most: all reach a majority. */
+static void break_links(void)
+{
+	if (t.f->n == 5) {
+		t.gone = 5;
+		fixture_crash(t.f, t.gone);
+	}
+	t.f->detours = true;
+	fixture_sever(t.f, 1, 2);
+	if (draw(2) == 0)
+		fixture_sever(t.f, 3, 4);
+}
+
+/* Behind a broken link a client may be overtaken again and again (protocol.md 4), so only the key
+ * is watched. */
+static bool key_changes_hands(unsigned seed)
+{
+	t = (struct trial){};
+	prng_seed(&t.dice, seed);
+	t.f = fixture_new(4 + draw(2), NULL);
+	t.n_clients = 2 + draw(2);
+	(void)snprintf(t.key, sizeof t.key, "k%u", seed % 97);
+	draw_distances();
+	unsigned patience_ms = 3 * draw_clients() + 500;
+	for (struct client *c = t.clients; c < t.clients + t.n_clients; c++)
+		c->polls = draw(2) == 0;
+	break_links();
+	while (t.now_ms < patience_ms + MORE_MS && t.now_ms - t.granted_ms <= patience_ms)
+		(void)run_ms(1, UINT_MAX);
+	fixture_free(t.f);
+	return t.now_ms - t.granted_ms <= patience_ms;
+}
+
 static void try_seeds(enum fate fate)
 {
 	unsigned starved = 0;
 	for (unsigned seed = first_seed; seed < first_seed + runs; seed++) {
-		if (all_are_served(seed, fate))
+		if (fate == LINKS_BREAK ? key_changes_hands(seed) : all_are_served(seed, fate))
 			continue;
 		print_error("seed %u: a client is not served at %u ms\n", seed, t.now_ms);
 		starved++;
@@ -238,6 +285,11 @@ static void after_a_master_has_restarted(void **state)
 	try_seeds(MASTER_RESTARTS);
 }
 
+static void while_links_are_broken(void **state)
+{
+	try_seeds(LINKS_BREAK);
+}
+
 /* It is woken before each of its attempts has ended, so it sends no further STAND. */
 static void far_waiter_that_always_comes_too_late(void **state)
 {
@@ -250,6 +302,12 @@ static void idempotent_waiter_that_keeps_meeting_promises(void **state)
 	assert_true(all_are_served(2441, MASTER_IS_AWAY));
 }
 
+/* Each of them has another master that decides a split. */
+static void two_clients_that_split_four_votes(void **state)
+{
+	assert_true(key_changes_hands(35));
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
@@ -258,8 +316,10 @@ int main(int argc, char **argv)
 		cmocka_unit_test(after_a_master_has_died),
 		cmocka_unit_test(after_a_master_has_lost_its_power),
 		cmocka_unit_test(after_a_master_has_restarted),
+		cmocka_unit_test(while_links_are_broken),
 		cmocka_unit_test(far_waiter_that_always_comes_too_late),
 		cmocka_unit_test(idempotent_waiter_that_keeps_meeting_promises),
+		cmocka_unit_test(two_clients_that_split_four_votes),
 	};
 
 	if (argc > 1)
