@@ -40,6 +40,7 @@ enum mutant {
 	MUTANT_ALONE_ANY_VALUE,  /* the only master releases without comparing the value */
 	MUTANT_LEAD_AT_ONCE,     /* an attempt that fails in its first step takes a lead */
 	MUTANT_LEAD_NEVER,       /* no ballot begins ahead, however often it is STALE */
+	MUTANT_LEAD_ALONE,       /* ... or not beside the promise of a rival */
 	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */
 	MUTANT_PAUSE_COMPOUNDS,  /* each round of one pause counts as a slow one */
 	MUTANT_TICKET_NEVER,     /* a waiter that sees an end in each attempt takes no ticket */
@@ -66,6 +67,7 @@ enum mutant {
 	MUTANT_SPLIT_HASTY,           /* ... or these pause for less than a round */
 	MUTANT_SPLIT_UNDECIDED,       /* a master that does not vote decides a split */
 	MUTANT_SPLIT_TIED,            /* two winners of a split keep their promises for good */
+	MUTANT_SPLIT_IN_STEP,         /* ... or give way in the same attempt */
 	MUTANT_SPLIT_HOPELESS,        /* a coordinator with too few voters keeps its promises */
 	MUTANT_SPLIT_WITH_COPY,       /* ... or takes a dead copy for a rival */
 	MUTANT_SPLIT_WITH_DOUBT,      /* ... or a master in doubt for a voter */

@@ -191,6 +191,24 @@ static void busy_key_shuts_no_other_key_of_its_bucket(void **state)
 	fixture_free(b.f);
 }
 
+/* Masters 1 to 3 say STALE to each attempt of the far nodes 4 and 5. Danger: each of these keeps
+ * its own vote for the next attempt, and neither gets ahead of the busy key beside the other's
+ * HELD. */
+static void busy_key_shuts_no_key_that_two_rivals_want(void **state)
+{
+	struct busy b = {.f = fixture_new(5, one_bucket)};
+	fixture_move_apart(b.f, 10);
+	for (unsigned from = 1; from <= 5; from++)
+		for (unsigned to = 1; to <= 5; to++)
+			b.f->way_ms[from][to] = (from > 3) == (to > 3) ? 1 : 10;
+	busy_run_ms(&b, 100);
+	uint64_t first = fixture_lock(b.f, 4, "free", "x", TTL_MS);
+	uint64_t second = fixture_lock(b.f, 5, "free", "y", TTL_MS);
+	busy_run_ms(&b, 300);
+	assert_int_equal(fixture_is_ok(b.f, first) + fixture_is_ok(b.f, second), 1);
+	fixture_free(b.f);
+}
+
 /* The node's own STALE ends each attempt in the step that began it. Danger: that step never ends.
  */
 static void ballot_out_of_reach_starts_no_endless_leads(void **state)
@@ -232,6 +250,7 @@ int main(void)
 		cmocka_unit_test(strangers_finish_a_write_beside_a_far_master),
 		cmocka_unit_test(one_pause_counts_as_one_slow_round),
 		cmocka_unit_test(busy_key_shuts_no_other_key_of_its_bucket),
+		cmocka_unit_test(busy_key_shuts_no_key_that_two_rivals_want),
 		cmocka_unit_test(ballot_out_of_reach_starts_no_endless_leads),
 		cmocka_unit_test(leads_of_many_attempts_do_not_add_up),
 	};

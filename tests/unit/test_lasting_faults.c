@@ -85,14 +85,13 @@ static void dead_copy_is_no_rival(void **state)
 }
 
 /* Master 3 has heard of a lock from master 2 alone, and cannot ask again. */
-static void master_in_doubt_is_no_voter(void **state)
+static void assert_doubt_is_no_vote(const char *key)
 {
-	(void)state;
 	struct fixture *f = cluster(fixture_one_slot);
 	f->detours = false;
-	hold(f, 1, "k");
+	hold(f, 1, key);
 	fixture_lose(f, 1, 2, MSG_RELEASE);
-	release(f, 1, "k");
+	release(f, 1, key);
 	fixture_resync(f, 3);
 	fixture_run_ms(f, 60);
 	fixture_sever(f, 1, 3);
@@ -100,12 +99,19 @@ static void master_in_doubt_is_no_voter(void **state)
 	fixture_let_go(f);
 	fixture_run_ms(f, 4000);
 	fixture_sever(f, 2, 4);
-	(void)fixture_lock(f, 4, "k", "first", TTL_MS);
+	(void)fixture_lock(f, 4, key, "first", TTL_MS);
 	fixture_run_ms(f, 50);
-	uint64_t waiter = fixture_lock_wait(f, 2, "k", "next", TTL_MS, WAIT_MS);
+	uint64_t waiter = fixture_lock_wait(f, 2, key, "next", TTL_MS, WAIT_MS);
 	fixture_run_ms(f, SERVED_MS);
 	assert_true(fixture_is_ok(f, waiter));
 	fixture_free(f);
+}
+
+static void master_in_doubt_is_no_voter(void **state)
+{
+	(void)state;
+	for (const char *const *key = keys; *key != NULL; key++)
+		assert_doubt_is_no_vote(*key);
 }
 
 /* A stranger has prepared at master 2 alone, so the holder's first RELEASE is refused there. */

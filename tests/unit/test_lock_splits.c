@@ -73,7 +73,8 @@ static void far_rivals_need_two_rounds(void **state)
  * Danger: both win the split, each keeps two votes of four, and nobody gets the free key. */
 static void assert_one_winner_gives_way(unsigned masters, bool waits)
 {
-	struct fixture *f = far_apart(masters, 5, NULL);
+	enum { WAY_MS = 75 };
+	struct fixture *f = far_apart(masters, WAY_MS, NULL);
 	if (masters == 5)
 		fixture_crash(f, 5);
 	fixture_sever(f, 1, 4);
@@ -85,7 +86,7 @@ static void assert_one_winner_gives_way(unsigned masters, bool waits)
 		for (unsigned i = 0; i < 2; i++)
 			tags[i] = waits ? fixture_lock_wait(f, 1 + i, key, "v", TTL_MS, WAIT_MS)
 					: fixture_lock(f, 1 + i, key, "v", TTL_MS);
-		fixture_run_ms(f, 200);
+		fixture_run_ms(f, UINT64_C(9) * WAY_MS);
 		assert_int_equal(fixture_is_ok(f, tags[0]) + fixture_is_ok(f, tags[1]), 1);
 	}
 	fixture_free(f);
@@ -98,11 +99,32 @@ static void two_winners_do_not_keep_a_free_key_from_each_other(void **state)
 	assert_one_winner_gives_way(4, true);
 }
 
+/* Danger: neither has the first master, so both give way, pause alike, and meet again. */
 static void two_winners_beside_a_dead_master_do_not_either(void **state)
 {
 	(void)state;
 	assert_one_winner_gives_way(5, false);
 	assert_one_winner_gives_way(5, true);
+}
+
+/* What node 3 sends to node 1 is lost, so node 1 never hears of that vote. */
+static void two_winners_of_three_masters_do_not_either(void **state)
+{
+	(void)state;
+	for (unsigned k = 0; k < KEYS; k++) {
+		struct fixture *f = far_apart(3, 50, NULL);
+		f->way_ms[1][2] = f->way_ms[2][1] = 60;
+		f->way_ms[1][3] = f->way_ms[3][1] = 1;
+		f->cut[3][1] = true;
+		char key[24];
+		(void)snprintf(key, sizeof key, "k%u", k);
+		uint64_t first = fixture_lock_wait(f, 1, key, "x", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 3);
+		uint64_t second = fixture_lock_wait(f, 3, key, "y", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, 1500);
+		assert_int_equal(fixture_is_ok(f, first) + fixture_is_ok(f, second), 1);
+		fixture_free(f);
+	}
 }
 
 /* Node @hopeless is linked to a majority, but to too few voters. Nodes 1 and 2 reach enough.
@@ -149,6 +171,7 @@ int main(void)
 		cmocka_unit_test(far_rivals_need_two_rounds),
 		cmocka_unit_test(two_winners_do_not_keep_a_free_key_from_each_other),
 		cmocka_unit_test(two_winners_beside_a_dead_master_do_not_either),
+		cmocka_unit_test(two_winners_of_three_masters_do_not_either),
 		cmocka_unit_test(waiter_beside_a_full_disk_shuts_no_key),
 		cmocka_unit_test(waiter_beside_a_restarted_master_shuts_no_key),
 	};

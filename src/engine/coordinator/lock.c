@@ -368,23 +368,24 @@ static bool can_win(const struct engine *e, const struct op *op, const struct fa
 }
 
 /* A rival may reach an earlier master than the one that decides here, and take itself for the
- * winner as well. Of four votes each would keep two for good, so this coordinator keeps its
- * promises only once in a row. Of three masters the third decides between two such winners. */
+ * winner as well. Both would keep their promises for good. So the one with the later master gives
+ * way first, and before its fourth attempt, after which a waiter goes back into the queue. */
 static bool wins_split(const struct engine *e, const struct op *op, const struct failure *f)
 {
 	unsigned decider = deciding_master(e, op);
-	bool may_tie = e->cfg.n_masters > 3 && decider != first_master(e, op);
-	if (may_tie && op->prev.n != 0)
+	if (!can_win(e, op, f) || op->verdicts[decider] != VERDICT_ACK)
 		return false;
-	return can_win(e, op, f) && op->verdicts[decider] == VERDICT_ACK;
+	unsigned before = masters_before(e, op, decider);
+	return before == 0 || op->prev.n == 0 || op->attempts + before < 4;
 }
 
 /* A busy key of the same bucket may overtake each ballot on its way. Then the next one begins
- * ahead. The rest after a lead is longer than the lead, so that the clocks catch up. */
+ * ahead, also beside the promise of a rival: that one is overtaken as well, and keeps it. The rest
+ * after a lead is longer than the lead, so that the clocks catch up. */
 static bool take_lead(struct engine *e, const struct op *op, const struct failure *f)
 {
 	uint64_t lead_ns = 2 * (e->now.fast_ns - op->t0_ns);
-	if (op->attempts < 3 || round_count(e, op, VERDICT_STALE) < f->refused)
+	if (op->attempts < 3 || f->held_confirmed > 0 || round_count(e, op, VERDICT_SHADOW) > 0)
 		return false;
 	if (lead_ns == 0) /* its own master has refused: without a rest this step would not end */
 		return false;

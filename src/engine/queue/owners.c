@@ -16,9 +16,12 @@ static unsigned first_of(const struct engine *e, const struct op *op, uint16_t m
 	return best;
 }
 
-unsigned first_master(const struct engine *e, const struct op *op)
+unsigned masters_before(const struct engine *e, const struct op *op, unsigned index)
 {
-	return first_of(e, op, UINT16_MAX);
+	unsigned before = 0;
+	for (unsigned i = 0; i < e->cfg.n_masters; i++)
+		before += first_of(e, op, (uint16_t)(1u << i | 1u << index)) != index;
+	return before;
 }
 
 unsigned deciding_master(const struct engine *e, const struct op *op)
