@@ -41,6 +41,7 @@ enum mutant {
 	MUTANT_LEAD_AT_ONCE,     /* an attempt that fails in its first step takes a lead */
 	MUTANT_LEAD_NEVER,       /* no ballot begins ahead, however often it is STALE */
 	MUTANT_LEAD_ALONE,       /* ... or not beside the promise of a rival */
+	MUTANT_LEAD_IN_RACES,    /* rivals that mostly refuse each other take leads */
 	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */
 	MUTANT_PAUSE_COMPOUNDS,  /* each round of one pause counts as a slow one */
 	MUTANT_TICKET_NEVER,     /* a waiter that sees an end in each attempt takes no ticket */

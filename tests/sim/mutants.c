@@ -31,6 +31,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_LEAD_AT_ONCE] = "lead-at-once",
 	[MUTANT_LEAD_NEVER] = "lead-never",
 	[MUTANT_LEAD_ALONE] = "lead-alone",
+	[MUTANT_LEAD_IN_RACES] = "lead-in-races",
 	[MUTANT_LEAD_RESTLESS] = "lead-restless",
 	[MUTANT_PAUSE_COMPOUNDS] = "pause-compounds",
 	[MUTANT_TICKET_NEVER] = "ticket-never",

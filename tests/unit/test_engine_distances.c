@@ -238,6 +238,31 @@ static void leads_of_many_attempts_do_not_add_up(void **state)
 	fixture_free(b.f);
 }
 
+/* Each node has a client that keeps asking for one key, and releases it at once. Danger: such races
+ * take leads, so ballots outrun the clocks, and a client that needs a lead gets none. */
+static void races_keep_ballots_near_the_clocks(void **state)
+{
+	enum { NODES = 15, RUN_MS = 30000 };
+	struct fixture *f = fixture_new_masters(NODES, 5, NULL);
+	fixture_move_apart(f, 40);
+	uint64_t tags[NODES + 1] = {}, first_n = engine_hlc(f->node[1].engine);
+	bool locks[NODES + 1] = {};
+	for (unsigned ms = 0; ms < RUN_MS; ms++) {
+		for (unsigned id = 1; id <= NODES; id++) {
+			if (tags[id] != 0 && fixture_result(f, tags[id]) == NULL)
+				continue;
+			const char value[] = {(char)('a' + id), '\0'};
+			locks[id] = !locks[id] || !fixture_is_ok(f, tags[id]);
+			tags[id] = locks[id] ? fixture_lock(f, id, "k", value, TTL_MS)
+					     : fixture_release(f, id, "k", value);
+		}
+		fixture_run_ms(f, 1);
+	}
+	assert_in_range(
+		engine_hlc(f->node[1].engine) - first_n, 0, UINT64_C(1000) * (RUN_MS + 600));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -253,6 +278,7 @@ int main(void)
 		cmocka_unit_test(busy_key_shuts_no_key_that_two_rivals_want),
 		cmocka_unit_test(ballot_out_of_reach_starts_no_endless_leads),
 		cmocka_unit_test(leads_of_many_attempts_do_not_add_up),
+		cmocka_unit_test(races_keep_ballots_near_the_clocks),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

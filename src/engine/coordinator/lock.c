@@ -387,6 +387,8 @@ static bool take_lead(struct engine *e, const struct op *op, const struct failur
 	uint64_t lead_ns = 2 * (e->now.fast_ns - op->t0_ns);
 	if (op->attempts < 3 || f->held_confirmed > 0 || round_count(e, op, VERDICT_SHADOW) > 0)
 		return false;
+	if (round_count(e, op, VERDICT_HELD) >= round_count(e, op, VERDICT_STALE))
+		return false; /* an ordinary race must not use up the leads of this thread */
 	if (lead_ns == 0) /* its own master has refused: without a rest this step would not end */
 		return false;
 	if (!round_in_window(e, op) || e->now.fast_ns < e->lead_at_ns)
