@@ -43,6 +43,8 @@ enum mutant {
 	MUTANT_LEAD_ALONE,       /* ... or not beside the promise of a rival */
 	MUTANT_LEAD_IN_RACES,    /* rivals that mostly refuse each other take leads */
 	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */
+	MUTANT_STALE_KEEPS,      /* rivals that are STALE keep their promises for good */
+	MUTANT_STALE_DECIDES,    /* a master that says STALE decides a split */
 	MUTANT_PAUSE_COMPOUNDS,  /* each round of one pause counts as a slow one */
 	MUTANT_TICKET_NEVER,     /* a waiter that sees an end in each attempt takes no ticket */
 	MUTANT_NEWCOMER_HASTY,   /* a newcomer tries while the woken waiter is on its way */
@@ -66,6 +68,8 @@ enum mutant {
 	MUTANT_TICKET_SPINS,          /* each STAND near the end of a wait gets a TURN */
 	MUTANT_SPLIT_PAUSES,          /* the winner of a split pauses as long as its rivals */
 	MUTANT_SPLIT_HASTY,           /* ... or these pause for less than a round */
+	MUTANT_SPLIT_UNMEASURED,      /* ... or do so while they have measured no round trip */
+	MUTANT_SPLIT_CREDULOUS,       /* ... or take one slow round for a round trip */
 	MUTANT_SPLIT_UNDECIDED,       /* a master that does not vote decides a split */
 	MUTANT_SPLIT_TIED,            /* two winners of a split keep their promises for good */
 	MUTANT_SPLIT_IN_STEP,         /* ... or give way in the same attempt */

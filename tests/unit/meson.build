@@ -118,6 +118,7 @@ unit_tests = [
     ['engine_distances', files('test_engine_distances.c'), [fixture, engine_dep]],
     ['busy_key_random', files('test_busy_key_random.c'), [fixture, engine_dep]],
     ['shut_key_random', files('test_shut_key_random.c'), [fixture, engine_dep]],
+    ['free_key_random', files('test_free_key_random.c'), [fixture, engine_dep]],
     ['waiter_busy_key', files('test_waiter_busy_key.c'), [fixture, engine_dep]],
     ['engine_pollers', files('test_engine_pollers.c'), [fixture, engine_dep]],
     ['waiter_far', files('test_waiter_far.c'), [fixture, engine_dep]],

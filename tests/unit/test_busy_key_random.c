@@ -1,7 +1,6 @@
 /* Clients wait for one key, hold it and release it, again and again. A seed draws the distances
  * between the masters and the clients' habits. Danger: one of them is never served, or none.
  * About one seed of 10,000 meets the limit for idempotent waiters in protocol.md 4, such as 7092.
- * With broken links one of 1,000 meets that for far rivals, such as 622.
  * usage: test_busy_key_random [RUNS [FIRST-SEED]] */
 #include "cluster_fixture.h"
 

@@ -240,11 +240,11 @@ static void leads_of_many_attempts_do_not_add_up(void **state)
 
 /* Each node has a client that keeps asking for one key, and releases it at once. Danger: such races
  * take leads, so ballots outrun the clocks, and a client that needs a lead gets none. */
-static void races_keep_ballots_near_the_clocks(void **state)
+static void assert_races_keep_ballots_near(unsigned way_ms)
 {
 	enum { NODES = 15, RUN_MS = 30000 };
 	struct fixture *f = fixture_new_masters(NODES, 5, NULL);
-	fixture_move_apart(f, 40);
+	fixture_move_apart(f, way_ms);
 	uint64_t tags[NODES + 1] = {}, first_n = engine_hlc(f->node[1].engine);
 	bool locks[NODES + 1] = {};
 	for (unsigned ms = 0; ms < RUN_MS; ms++) {
@@ -261,6 +261,12 @@ static void races_keep_ballots_near_the_clocks(void **state)
 	assert_in_range(
 		engine_hlc(f->node[1].engine) - first_n, 0, UINT64_C(1000) * (RUN_MS + 600));
 	fixture_free(f);
+}
+
+static void races_keep_ballots_near_the_clocks(void **state)
+{
+	assert_races_keep_ballots_near(20);
+	assert_races_keep_ballots_near(40);
 }
 
 int main(void)

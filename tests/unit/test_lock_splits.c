@@ -69,6 +69,34 @@ static void far_rivals_need_two_rounds(void **state)
 	assert_decided_within(far_apart(5, 146, NULL), 5, 650);
 }
 
+/* No node has measured a round trip, and master 5 has just lost its power. Danger: the losers are
+ * back before the winner's next request has arrived, until that one gives way, too. */
+static void losers_that_know_no_round_trip_stay_away(void **state)
+{
+	(void)state;
+	for (unsigned k = 0; k < KEYS; k++) {
+		struct fixture *f = fixture_new(5, NULL);
+		for (unsigned from = 1; from <= 5; from++) {
+			fixture_cut(f, from, 5, true);
+			for (unsigned to = 1; to <= 5; to++)
+				f->way_ms[from][to] = 70;
+		}
+		char key[24];
+		(void)snprintf(key, sizeof key, "k%u", k);
+		uint64_t tags[4];
+		for (unsigned i = 0; i < 4; i++) {
+			tags[i] = fixture_lock_wait(f, 1 + i, key, "v", TTL_MS, WAIT_MS);
+			fixture_run_ms(f, 24);
+		}
+		fixture_run_ms(f, 900);
+		unsigned granted = 0;
+		for (unsigned i = 0; i < 4; i++)
+			granted += fixture_is_ok(f, tags[i]);
+		assert_int_equal(granted, 1);
+		fixture_free(f);
+	}
+}
+
 /* Nodes 1 and 2 each lack a link to another master, so for some keys each has its own decider.
  * Danger: both win the split, each keeps two votes of four, and nobody gets the free key. */
 static void assert_one_winner_gives_way(unsigned masters, bool waits)
@@ -169,6 +197,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(master_below_its_ceiling_decides_no_split),
 		cmocka_unit_test(far_rivals_need_two_rounds),
+		cmocka_unit_test(losers_that_know_no_round_trip_stay_away),
 		cmocka_unit_test(two_winners_do_not_keep_a_free_key_from_each_other),
 		cmocka_unit_test(two_winners_beside_a_dead_master_do_not_either),
 		cmocka_unit_test(two_winners_of_three_masters_do_not_either),

@@ -347,13 +347,25 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 	}
 }
 
-/* Pause longer, by the time of this round: so long the next attempt of a rival may need. */
-static void give_way(struct engine *e, struct op *op)
+/* Pause longer, by the time of this round: so long the next attempt of a rival may need. A slow
+ * round may have met a loss. Two in a row tell of a round trip that is not measured yet. */
+static void give_way(struct engine *e, struct op *op, unsigned split_before_ms)
 {
-	uint64_t took_ns = e->now.fast_ns - op->t0_ns, most_ns = BACKOFF_CAP_MS * NS_PER_MS;
+	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
+	uint64_t most_ms = split_before_ms > BACKOFF_CAP_MS ? split_before_ms : BACKOFF_CAP_MS;
+	uint64_t most_ns = most_ms * NS_PER_MS;
 	most_ns = most_ns > 2 * e->rtt_ns ? most_ns : 2 * e->rtt_ns;
 	uint64_t due_ns = op->timer_ns + (took_ns < most_ns ? took_ns : most_ns);
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
+}
+
+/* Returns the time of the attempt before, if that was split, too; else 0. */
+static unsigned note_split(const struct engine *e, struct op *op, bool split)
+{
+	unsigned before_ms = op->attempts > 1 ? op->split_ms : 0;
+	uint64_t took_ms = split ? (e->now.fast_ns - op->t0_ns) / NS_PER_MS : 0;
+	op->split_ms = (uint8_t)(took_ms < SPLIT_MS_MAX ? took_ms : SPLIT_MS_MAX);
+	return before_ms;
 }
 
 /* A coordinator with too few voters would only keep the key from those that have enough. No rival
@@ -380,7 +392,7 @@ static bool wins_split(const struct engine *e, const struct op *op, const struct
 }
 
 /* A busy key of the same bucket may overtake each ballot on its way. Then the next one begins
- * ahead, also beside the promise of a rival: that one is overtaken as well, and keeps it. The rest
+ * ahead, also beside fewer promises of rivals than STALEs: these are overtaken as well. The rest
  * after a lead is longer than the lead, so that the clocks catch up. */
 static bool take_lead(struct engine *e, const struct op *op, const struct failure *f)
 {
@@ -398,16 +410,27 @@ static bool take_lead(struct engine *e, const struct op *op, const struct failur
 	return true;
 }
 
+/* After STALE the promises stay for the next attempt. Rivals that are STALE time after time would
+ * keep theirs from each other for good, so from the third attempt on they have a split. */
+static bool needs_only_a_ballot(
+	const struct engine *e, const struct op *op, const struct failure *f)
+{
+	bool meets_promise = round_count(e, op, VERDICT_HELD) > f->held_confirmed;
+	return f->stale && (op->attempts < 3 || !meets_promise);
+}
+
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
 	bool keeps_seat = wins_split(e, op, f);
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	bool goes_on = keeps_seat || !stands_back(e, op);
 	bool leads = goes_on && f->stale && take_lead(e, op, f);
+	bool outrun = leads || needs_only_a_ballot(e, op, f);
+	unsigned split_before_ms = note_split(e, op, rivals && op->heard >= e->masters.majority);
 	op->races = false;
 	if (goes_on && rivals && !f->promised_to_one)
 		op_race(e, op);
-	if (keeps_seat || (f->stale && goes_on)) {
+	if (keeps_seat || (outrun && goes_on)) {
 		op->prev = op->uid;
 		aborted_remember(e, op->uid.n, op->ttl_ms);
 	} else {
@@ -415,7 +438,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 		op->prev = (struct ballot){};
 	}
 	/* The clock has learnt, or the rivals withdraw and pause: nothing to wait for. */
-	if ((f->stale || (keeps_seat && rivals)) && (op->attempts < 8 || leads)) {
+	if ((outrun || (keeps_seat && rivals)) && (op->attempts < 8 || leads)) {
 		e->stats.retries++;
 		lock_attempt(e, op);
 		return;
@@ -423,7 +446,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 	op->state = OPS_LOCK_BACKOFF;
 	round_retry_later(e, op);
 	if (rivals && !keeps_seat)
-		give_way(e, op);
+		give_way(e, op, split_before_ms);
 }
 
 /* The key is taken, and the cluster is there: so many refuse, or, where masters are away, so many

@@ -24,12 +24,18 @@ unsigned masters_before(const struct engine *e, const struct op *op, unsigned in
 	return before;
 }
 
+/* Has the master said nothing about who has its promise? */
+static bool takes_no_side(uint8_t verdict)
+{
+	return verdict == VERDICT_RESYNC || verdict == VERDICT_SHADOW || verdict == VERDICT_CEIL ||
+	       verdict == VERDICT_LIMIT || verdict == VERDICT_STALE;
+}
+
 unsigned deciding_master(const struct engine *e, const struct op *op)
 {
 	uint16_t mask = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (op->verdicts[i] == VERDICT_RESYNC || op->verdicts[i] == VERDICT_SHADOW ||
-			op->verdicts[i] == VERDICT_CEIL || op->verdicts[i] == VERDICT_LIMIT)
+		if (takes_no_side(op->verdicts[i]))
 			mask &= (uint16_t)~(1u << i);
 	return first_of(e, op, mask);
 }
