@@ -45,6 +45,7 @@ enum mutant {
 	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */
 	MUTANT_STALE_KEEPS,      /* rivals that are STALE keep their promises for good */
 	MUTANT_STALE_DECIDES,    /* a master that says STALE decides a split */
+	MUTANT_STALE_OUTRANKS,   /* ... or makes the winner at the next master give way */
 	MUTANT_PAUSE_COMPOUNDS,  /* each round of one pause counts as a slow one */
 	MUTANT_TICKET_NEVER,     /* a waiter that sees an end in each attempt takes no ticket */
 	MUTANT_NEWCOMER_HASTY,   /* a newcomer tries while the woken waiter is on its way */

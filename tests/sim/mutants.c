@@ -35,6 +35,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_LEAD_RESTLESS] = "lead-restless",
 	[MUTANT_STALE_KEEPS] = "stale-keeps",
 	[MUTANT_STALE_DECIDES] = "stale-decides",
+	[MUTANT_STALE_OUTRANKS] = "stale-outranks",
 	[MUTANT_PAUSE_COMPOUNDS] = "pause-compounds",
 	[MUTANT_TICKET_NEVER] = "ticket-never",
 	[MUTANT_NEWCOMER_HASTY] = "newcomer-hasty",

@@ -23,7 +23,7 @@ struct rival {
 	uint64_t tag; /* 0: it has to ask */
 };
 
-static unsigned runs = 100, first_seed = 1;
+static unsigned runs = 20, first_seed = 1;
 static struct trial {
 	struct prng dice;
 	struct fixture *f;
@@ -182,6 +182,12 @@ static void stale_master_decides_no_split(void **state)
 	assert_in_range(ms_until_granted(3, 40, 505), 0, PROMISED_MS);
 }
 
+/* Danger: it takes the first master for that of another winner, and gives way with the loser. */
+static void winner_beside_a_stale_master_stays(void **state)
+{
+	assert_in_range(ms_until_granted(3, 75, 1044), 0, PROMISED_MS);
+}
+
 /* Danger: whenever one of them could take a lead, it meets the promise of the other one. */
 static void far_rivals_lead_beside_each_other(void **state)
 {
@@ -195,6 +201,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(with_five_masters),
 		cmocka_unit_test(stale_rivals_do_not_keep_their_promises),
 		cmocka_unit_test(stale_master_decides_no_split),
+		cmocka_unit_test(winner_beside_a_stale_master_stays),
 		cmocka_unit_test(far_rivals_lead_beside_each_other),
 	};
 

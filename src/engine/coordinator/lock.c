@@ -249,6 +249,7 @@ struct failure {
 	bool in_the_way;  /* one instance, and what may be it, leaves no majority of the asked */
 	bool held_by_one; /* one confirmed instance on a blocking set */
 	uint64_t remaining_ns;
+	unsigned before_ms; /* note_time() */
 };
 
 static struct failure explain(const struct engine *e, const struct op *op)
@@ -349,23 +350,14 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 
 /* Pause longer, by the time of this round: so long the next attempt of a rival may need. A slow
  * round may have met a loss. Two in a row tell of a round trip that is not measured yet. */
-static void give_way(struct engine *e, struct op *op, unsigned split_before_ms)
+static void give_way(struct engine *e, struct op *op, const struct failure *f)
 {
 	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
-	uint64_t most_ms = split_before_ms > BACKOFF_CAP_MS ? split_before_ms : BACKOFF_CAP_MS;
+	uint64_t most_ms = f->before_ms > BACKOFF_CAP_MS ? f->before_ms : BACKOFF_CAP_MS;
 	uint64_t most_ns = most_ms * NS_PER_MS;
 	most_ns = most_ns > 2 * e->rtt_ns ? most_ns : 2 * e->rtt_ns;
 	uint64_t due_ns = op->timer_ns + (took_ns < most_ns ? took_ns : most_ns);
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
-}
-
-/* Returns the time of the attempt before, if that was split, too; else 0. */
-static unsigned note_split(const struct engine *e, struct op *op, bool split)
-{
-	unsigned before_ms = op->attempts > 1 ? op->split_ms : 0;
-	uint64_t took_ms = split ? (e->now.fast_ns - op->t0_ns) / NS_PER_MS : 0;
-	op->split_ms = (uint8_t)(took_ms < SPLIT_MS_MAX ? took_ms : SPLIT_MS_MAX);
-	return before_ms;
 }
 
 /* A coordinator with too few voters would only keep the key from those that have enough. No rival
@@ -426,7 +418,6 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 	bool goes_on = keeps_seat || !stands_back(e, op);
 	bool leads = goes_on && f->stale && take_lead(e, op, f);
 	bool outrun = leads || needs_only_a_ballot(e, op, f);
-	unsigned split_before_ms = note_split(e, op, rivals && op->heard >= e->masters.majority);
 	op->races = false;
 	if (goes_on && rivals && !f->promised_to_one)
 		op_race(e, op);
@@ -446,7 +437,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 	op->state = OPS_LOCK_BACKOFF;
 	round_retry_later(e, op);
 	if (rivals && !keeps_seat)
-		give_way(e, op, split_before_ms);
+		give_way(e, op, f);
 }
 
 /* The key is taken, and the cluster is there: so many refuse, or, where masters are away, so many
@@ -491,6 +482,16 @@ static void go_behind(struct engine *e, struct op *op)
 	wait_in_queue(e, op);
 }
 
+/* Keep the time of this attempt for the next one. Returns that of the attempt before. */
+static unsigned note_time(const struct engine *e, struct op *op)
+{
+	unsigned before_ms = op->attempts > 1 ? op->failed_ms : 0;
+	uint64_t took_ms = (e->now.fast_ns - op->t0_ns) / NS_PER_MS;
+	took_ms = took_ms < GIVE_WAY_MS_MAX ? took_ms : GIVE_WAY_MS_MAX;
+	op->failed_ms = op->heard >= e->masters.majority ? (uint8_t)took_ms : 0;
+	return before_ms;
+}
+
 static void failed(struct engine *e, struct op *op)
 {
 	attempt_ends(e, op);
@@ -504,6 +505,7 @@ static void failed(struct engine *e, struct op *op)
 	if (f.refused >= e->masters.blocking && count_bits(op->answered) >= e->masters.majority)
 		round_rtt_refused(e, op);
 	op->heard = (uint8_t)count_bits(op->answered);
+	f.before_ms = note_time(e, op);
 	bool cut_short =
 		e->now.fast_ns - op->t0_ns < lease_window_ns(e, op) && round_outstanding(op) > 0;
 	bool taken = is_taken(e, op, &f);

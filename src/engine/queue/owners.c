@@ -20,7 +20,8 @@ unsigned masters_before(const struct engine *e, const struct op *op, unsigned in
 {
 	unsigned before = 0;
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		before += first_of(e, op, (uint16_t)(1u << i | 1u << index)) != index;
+		if (op->verdicts[i] != VERDICT_STALE)
+			before += first_of(e, op, (uint16_t)(1u << i | 1u << index)) != index;
 	return before;
 }
 

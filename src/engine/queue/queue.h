@@ -25,7 +25,8 @@ struct op *queue_head_of(const struct engine *e, uint64_t hash, struct bytes key
 void queue_wake(struct engine *e, struct op *head);
 
 /* ---- owners.c: which master keeps the queue of a key ---- */
-/* How many masters, linked or not, come before the one at @index in the key's rendezvous order. */
+/* How many masters, linked or not, come before the one at @index in the key's rendezvous order.
+ * Not those that have said STALE: no rival has their promise. */
 unsigned masters_before(const struct engine *e, const struct op *op, unsigned index);
 /* Index of the master that breaks a tie between rivals: the first in rendezvous order that may vote
  * in this attempt. Safety never depends on it. */

@@ -150,7 +150,7 @@ struct op {
 	uint8_t unanswered; /* LOCK WAIT: READs in a row that the queue owner has not answered */
 	bool yields;        /* LOCK WAIT: it has taken a ticket before its first attempt */
 	uint8_t patience;   /* LOCK: attempts since parking that waited in vain for a far master */
-	uint8_t split_ms;   /* LOCK: how long its last attempt took, if rivals refused it */
+	uint8_t failed_ms;  /* LOCK: how long its last attempt took, if a majority answered */
 	bool hears_all;     /* a write has met a full master: rounds wait for the far ones */
 	bool races;         /* op_race() */
 	bool trial;         /* the PREPARE of this round asks for no promise */

@@ -36,11 +36,11 @@ enum {
 	STEP_EFFECTS = 40,     /* room kept for the effects of a batch of actions */
 	STEP_LOOKS_MAX = 64,   /* of watchers at their keys */
 	BACKOFF_CAP_MS = 50,
-	SPLIT_MS_MAX = 200,  /* the longest round trip that two splits stand in for */
-	SYNC_SEGMENTS = 16,  /* of the table, looked at for one report or one slice of settling */
-	DOUBT_PARTS = 8,     /* a SHADOW is asked about after T_att over this */
-	LAST_LOOK_PARTS = 8, /* a copy is verified T_att over this before its end */
-	PASS_ON_PARTS = 4,   /* a vote is passed on after T_att over this */
+	GIVE_WAY_MS_MAX = 200, /* the longest pause for a round trip that is not measured */
+	SYNC_SEGMENTS = 16,    /* of the table, looked at for one report or one slice of settling */
+	DOUBT_PARTS = 8,       /* a SHADOW is asked about after T_att over this */
+	LAST_LOOK_PARTS = 8,   /* a copy is verified T_att over this before its end */
+	PASS_ON_PARTS = 4,     /* a vote is passed on after T_att over this */
 	BACKGROUND_PARTS =
 		2, /* who asks at leisure rests so many times as long as an answer took */
 	BACKGROUND_MAX_MS = 5,

@@ -402,7 +402,7 @@ const struct scenario queue_moments[] = {
 		.masters = 3, .faults_from_ms = 50, .faults_ms = 54, .delay_ms = 60,
 		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 2000, .exact = true,
 		.acts = ACTS{{0, A, LOCK, 1, 10, .key = 1}, {50, B, LOCK, 2, 2000},
-			{50, F, LOCK, 3, 2000}, {800, E, WAITFOR, 2}, {0}}},
+			{50, F, LOCK, 3, 2000}, {400, E, WAITFOR, 2}, {0}}},
 	{"cold-rivals",
 		"four clients want a free key on a slow network that no node has measured; the "
 		"queue owner has no power",
