@@ -65,14 +65,14 @@ void signals_settle(void)
 static void reopen_log(void)
 {
 	int fd = open(to.log_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, LOG_FILE_MODE);
+	/* What keeps the old file open keeps its place on the disk. */
+	if (fd >= 0 && to.stdout_too)
+		(void)dup2(fd, STDOUT_FILENO);
 	if (fd < 0 || dup2(fd, STDERR_FILENO) < 0)
 		log_warn("SIGHUP: cannot open %s anew, so messages go where they went: %s",
 			to.log_path, strerror(errno));
 	else
 		log_info("SIGHUP: %s opened anew", to.log_path);
-	/* What keeps the old file open keeps its place on the disk. */
-	if (fd >= 0 && to.stdout_too)
-		(void)dup2(fd, STDOUT_FILENO);
 	if (fd >= 0)
 		(void)close(fd);
 }
