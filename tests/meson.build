@@ -13,6 +13,7 @@ test('check_layers', python, args: [files('test_check_layers.py'), meson.project
     suite: 'build', timeout: 120)
 test('completion', python, args: [files('test_completion.py'), meson.project_source_root()], suite: 'build', timeout: 120)
 test('compiler', python, args: files('test_compiler.py'), suite: 'build', timeout: 120)
+test('build_digest', python, args: files('test_build_digest.py'), suite: 'build', timeout: 120)
 test('count_tests', python, args: files('test_count_tests.py'), suite: 'build')
 test('pages', python, args: [files('test_pages.py'), meson.project_source_root()], suite: 'lint')
 test('tidy', python, args: files('test_tidy.py'), suite: 'lint', timeout: 120)

@@ -2,8 +2,6 @@
 """Is in the release binary what the source says, though no result depends on it? See --help."""
 import argparse
 import collections
-import hashlib
-import os
 import pathlib
 import re
 import shutil
@@ -43,8 +41,6 @@ NEEDED = {
     # Passwords are wiped.
     "src/frontend/login.c:login_wipe": ["explicit_bzero"],
 }
-VERSIONS = """${CC:-cc} --version; ${CC:-cc} -dumpmachine; ld --version; meson --version; getconf GNU_LIBC_VERSION
-for name in liburing libxxhash openssl libmicrohttpd; do echo "$name $(pkg-config --modversion $name)"; done"""
 SOUGHT = re.compile(r"^ *([0-9a-f]+):\t(?:(prefetch\w*)|"
                     r"call\w* +[0-9a-f]+ <([^>+]*(?:prefetch|explicit_bzero)[^>+]*)>)")
 
@@ -55,18 +51,6 @@ def make(build):
                     "-Dc_args=-g1", "-Dc_link_args=-g1"], check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["ninja", "-C", build, "--quiet", "src/server/lockerd"], check=True, stdout=sys.stderr)
     return build / "src/server/lockerd"
-
-
-def digest() -> str:
-    """Of the server's sources, the build files, the tools with their flags, the libraries, and this check."""
-    files = [ROOT / "meson.build", ROOT / "meson_options.txt", pathlib.Path(__file__),
-             *(file for folder in ("include", "src") for file in sorted((ROOT / folder).rglob("*"))
-               if (file.suffix in (".c", ".h") or file.name == "meson.build")
-               and file.parent.name not in ("cli", "client"))]
-    tools = subprocess.run(VERSIONS, shell=True, capture_output=True, check=False).stdout
-    flags = [os.environ.get(name, "").encode() for name in ("CFLAGS", "CPPFLAGS", "LDFLAGS")]
-    parts = [tools, *flags, *(file.read_bytes() for file in files)]
-    return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).hexdigest() + "\n"
 
 
 def inlined_at(binary, addresses):
@@ -117,7 +101,7 @@ def main():
     parser.add_argument("--changed", action="store_true", help="only if it has not passed with these sources and tools")
     parser.add_argument("--record", action="store_true", help=f"note in tests/{RECORD.name} that it has passed")
     options = parser.parse_args()
-    inputs = digest()
+    inputs = subprocess.check_output([ROOT / "tools/build_digest.py", __file__], text=True)
     is_recorded = RECORD.exists() and RECORD.read_text(encoding="ascii") == inputs
     if options.changed and is_recorded:
         print("test_release_binary: left out, for it has passed with these very sources and tools")
