@@ -10,17 +10,6 @@
 #include "base/hash.h"
 #include "wire/sync.h"
 
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define FUZZ_ASAN
-#endif
-#endif
-#if defined(__SANITIZE_ADDRESS__) || defined(FUZZ_ASAN)
-#include <sanitizer/asan_interface.h>
-#else
-#define ASAN_UNPOISON_MEMORY_REGION(p, bytes) ((void)(p), (void)(bytes))
-#endif
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { EVENTS_MAX = 400, SENT_MAX = 16, KEYS = 4, VALUES = 4, SETTLE_STEPS = 64 };
@@ -428,7 +417,6 @@ static void start(struct drive *d, void *memory, size_t bytes, const struct engi
 	d->time = (struct engine_time){MS, MS, UINT64_C(1800000000000000)};
 	d->next_tag = 1;
 	d->is_master = true;
-	ASAN_UNPOISON_MEMORY_REGION(memory, bytes);
 	d->engine = engine_init(cfg, &d->time, memory, bytes);
 	d->slots = cfg->slots;
 	buf_init(&d->buf, 0);
@@ -514,7 +502,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			engine_validate(d.engine);
 	}
 	finish(&d);
-	ASAN_UNPOISON_MEMORY_REGION(memory, bytes);
 	munmap(memory, bytes);
 	return 0;
 }

@@ -12,12 +12,6 @@
 
 #define NS_PER_MS UINT64_C(1000000)
 
-#if defined(__SANITIZE_ADDRESS__)
-#include <sanitizer/asan_interface.h>
-#else
-#define ASAN_UNPOISON_MEMORY_REGION(p, bytes) ((void)(p), (void)(bytes))
-#endif
-
 void *fixture_memory(size_t bytes)
 {
 	void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
@@ -28,8 +22,8 @@ void *fixture_memory(size_t bytes)
 
 void fixture_memory_free(void *memory, size_t bytes)
 {
-	/* The engine's arena poisons what it does not use; the next mapping may lie here again. */
-	ASAN_UNPOISON_MEMORY_REGION(memory, bytes);
+	/* ASan's munmap() lifts what the arena has poisoned. By hand that would write to the shadow
+	 * of all pages, also of those that nobody has touched. */
 	munmap(memory, bytes);
 }
 

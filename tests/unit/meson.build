@@ -284,7 +284,10 @@ by_tls = openssl.found() ? ['locker_ask', 'locker_at_least', 'locker_borrow', 'l
 # A test that reads as a script takes longer to optimise than to run. What it tests is in the libraries.
 computing = ['arena', 'arena_sweep', 'engine_peek', 'follow_random', 'map', 'members_random', 'random_cluster', 'tomb', 'wheel']
 # They compute for long, and read no clock: tools/test runs them while real nodes sleep.
-long = ['engine_handover', 'members_random', 'random_cluster', 'recovery_many_keys']
+long = ['arena_sweep', 'busy_key_random', 'copy_busy', 'engine_copy', 'engine_crowds', 'engine_distances', 'engine_full',
+    'engine_handover', 'follow_random', 'full_minority', 'full_table_random', 'hot', 'members_random', 'random_cluster',
+    'recovery_full_index', 'recovery_many_keys', 'recovery_rolling', 'renewal_repairs', 'waiter_among_deaf_masters',
+    'waiter_forgotten']
 arguments = {'random_cluster': ['75', '1']} # runs and first seed
 # gcc compiles a script faster if ASan checks by calls.
 script_args = static_sanitizers == [] ? [] : ['--param=asan-instrumentation-with-call-threshold=0']

@@ -9,6 +9,7 @@ foreach row : import('fs').read('mutants.txt').strip().split('\n')
     endif
     unit = unit_programs[name]
     broken_units += {name: executable('broken_' + name, link_whole: breaker, dependencies: unit['dependencies'],
+        link_args: name in long ? static_sanitizers : [],
         objects: [unit['program'].extract_all_objects(recursive: false), sim_mutants.extract_objects(broken_sources)])}
 endforeach
 broken_programs = []
