@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """The record of tools/tidy.py spares the analyzer only what it has passed before."""
 import json
+import os
 import pathlib
 import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 TIDY = pathlib.Path(__file__).resolve().parent.parent / "tools/tidy.py"
 SOURCE = '#include "a.h"\nint f(void)\n{\nint by = BY;\nreturn 1 / by;\n}\n'
@@ -61,6 +63,17 @@ class Record(unittest.TestCase):
     def test_changed_macro_is_analyzed(self) -> None:
         self.compile_with("-DBY=0")
         self.assert_found()
+
+    def test_other_checks_read_a_file_of_the_record(self) -> None:
+        """The record is made by a clang-tidy that finds nothing."""
+        self.write("a.c", "#include <stdio.h>\nvoid f(void)\n{\nfclose(stdout);\n}\n")
+        self.write("clang-tidy-22", f'#!/bin/sh\nexec {shutil.which("clang-tidy-22")} --version\n')
+        (self.folder / "clang-tidy-22").chmod(0o755)
+        with mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"):
+            self.assertIn("version", self.tidy("--record").stdout)
+        done = self.tidy()
+        self.assertIn("cert-err33-c", done.stdout)
+        self.assertEqual(done.returncode, 1)
 
     def test_new_check_runs(self) -> None:
         self.write("a.h", HEADER.format(0))

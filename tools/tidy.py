@@ -21,6 +21,7 @@ import sys
 import time
 
 SLOW_SECONDS = 0.7  # a quicker file is not worth a row
+PART_FILES = 12  # what one core takes at a time
 HEAD = "# tools/lint --record: these files have passed the analyzer (tools/tidy.py)"
 # The analyzer allocates all the time: huge pages and a larger cache save a tenth.
 ENV = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096"}
@@ -83,15 +84,24 @@ class Tidy:
         digest = hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts))
         return f"{digest.hexdigest()[:16]} {file}"
 
-    def check(self, file: str, recording: bool) -> Result:
-        row = self.row_of(file) if recording or file in self.rows else None
-        less = ["--checks=-clang-analyzer-*"] if row is not None and row == self.rows.get(file) else []
-        begin = time.monotonic()
-        done = subprocess.run([TIDY, "--quiet", "-p", str(self.database), *less, file], env=ENV,
+    def passes(self, *words: str) -> bool:
+        done = subprocess.run([TIDY, "--quiet", "-p", str(self.database), *words], env=ENV,
                               check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
         print(NOISE.sub("", done.stdout), end="", flush=True)
+        return done.returncode == 0
+
+    def analyze(self, file: str, row: str | None) -> Result:
+        begin = time.monotonic()
+        passed = self.passes(file)
         slow = file in self.rows or time.monotonic() - begin > SLOW_SECONDS
-        return Result(done.returncode == 0, row if done.returncode == 0 and slow else None)
+        return Result(passed, row if passed and slow else None)
+
+    def check(self, files: list[str], recording: bool) -> dict[str, Result]:
+        """The files of the record share one process, for its start takes a fourth of their time."""
+        rows = {file: self.row_of(file) if recording or file in self.rows else None for file in files}
+        known = [file for file, row in rows.items() if row is not None and row == self.rows.get(file)]
+        passed = not known or self.passes("--checks=-clang-analyzer-*", *known)
+        return {file: Result(passed, None) if file in known else self.analyze(file, row) for file, row in rows.items()}
 
 
 def main() -> int:
@@ -108,14 +118,16 @@ def main() -> int:
     for file in sorted(set(options.files) - set(files)):  # redlock-bench, for one, needs hiredis
         print(f"lint: {file} is no part of the build, left out", file=sys.stderr)
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        results = list(pool.map(lambda file: tidy.check(file, options.recording), files))
-    new = {file: result.row for file, result in zip(files, results) if result.row and result.row != rows.get(file)}
+        parts = pool.map(lambda at: tidy.check(files[at:at + PART_FILES], options.recording),
+                         range(0, len(files), PART_FILES))
+        results = {file: result for part in parts for file, result in part.items()}
+    new = {file: result.row for file, result in results.items() if result.row}
     if options.recording:
         kept = [row for file, row in sorted({**rows, **new}.items()) if file in tidy.commands]
         options.record.write_text("\n".join([HEAD, *kept, ""]), encoding="utf-8")
     elif new:
         print(f"lint: slow files that have changed: {len(new)}; tools/lint --record makes the next run quick")
-    return 0 if all(result.passed for result in results) else 1
+    return 0 if all(result.passed for result in results.values()) else 1
 
 
 if __name__ == "__main__":
