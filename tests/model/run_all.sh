@@ -243,6 +243,7 @@ inputs="run_all.sh --quick has passed with $({ spin -V; sha256sum run.sh run_all
 if [ "${1-}" = --changed ] && [ "$inputs" = "$(cat quick.txt 2>/dev/null)" ]; then
 	echo "The models are those of quick.txt. Only one safe scope and one unsafe one run again."
 	mode=only only="lease_c0 m_overwrite"
+	export OPTIMISE=-Og
 fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
