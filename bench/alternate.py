@@ -8,6 +8,7 @@ import contextlib
 import dataclasses
 import importlib
 import json
+import os
 import signal
 import statistics
 import subprocess
@@ -39,12 +40,15 @@ class Load:
 def start_load(load: Load, nodes: Any, stretch: int) -> subprocess.Popen[bytes]:
     """Times are stretched, so that a server holds as many leases as alone, and ends them in its own turn."""
     ttl_ms = contenders.SET_TTL_MS * stretch if load.workload == "set" else contenders.TTL_MS
+    # LeakSanitizer stops a program at its end. A SIGCONT of take_turns() would undo that, and both would wait for ever.
+    env = {**os.environ, "LSAN_OPTIONS": "detect_leaks=0"}
     return subprocess.Popen(servers.on_core(load.cores, [
+        *servers.ENDS_WITH_US,
         servers.LOCKER_BENCH, "--json", "--quiet", "--workload", load.workload, *servers.reach(nodes),
         "--cpu-of", ",".join(str(node.process.pid) for node in nodes), "--ttl", ttl_ms,
         "--seconds", load.seconds * stretch, "--warmup", min(1, load.seconds) * stretch,
         "--connections", load.connections, "--pipeline", load.pipeline,
-        *([] if load.keys is None else ["--keys", load.keys])]), stdout=subprocess.PIPE)
+        *([] if load.keys is None else ["--keys", load.keys])]), stdout=subprocess.PIPE, env=env)
 
 
 def take_turns(generators: list[subprocess.Popen[bytes]]) -> None:

@@ -21,6 +21,7 @@ COUNTING = ROOT / "build-counting"
 LOCKERD = BUILD / "src/server/lockerd"
 LOCKER = BUILD / "tools/locker"
 LOCKER_BENCH = BUILD / "bench/locker-bench"
+ENDS_WITH_US = ("setpriv", "--pdeathsig", "KILL")  # in front of a command
 
 _running = []
 _dirs = {}
@@ -162,7 +163,7 @@ class Server:
         with open(self.log_path, "ab") as log:
             # Ctrl-C is for us; whatever ends us ends them.
             self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.line], stdin=subprocess.DEVNULL,
+                [*ENDS_WITH_US, *self.line], stdin=subprocess.DEVNULL,
                 stdout=log, stderr=log, start_new_session=True)
 
     @property

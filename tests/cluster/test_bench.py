@@ -1,8 +1,10 @@
 """locker-bench against one node: every workload runs, counts right, and ends as it says."""
+import contextlib
 import hashlib
 import importlib
 import json
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -13,6 +15,7 @@ from unittest import mock
 from harness import Cluster, eventually, main
 
 LOCKER_BENCH = os.environ.get("LOCKER_BENCH", "build/bench/locker-bench")
+BUILD = os.path.dirname(os.path.dirname(os.path.abspath(LOCKER_BENCH)))
 BENCH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../bench")
 SHORT = ("--warmup", 0, "--seconds", 0.1, "--connections", 4)
 
@@ -185,13 +188,18 @@ class Login(unittest.TestCase):
                 self.assertEqual((done.returncode, json.loads(done.stdout)["errors"]), (0, {}), done.stderr)
 
 
+def end_group(process: "subprocess.Popen[bytes]") -> None:
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.communicate()
+
+
 @unittest.skipUnless({0, 1} <= os.sched_getaffinity(0), "needs processors 0 and 1")
 class Turns(unittest.TestCase):
     def turns(self, *words: str) -> "subprocess.CompletedProcess[str]":
         script = os.path.join(BENCH, "turns.py")
-        build = os.path.dirname(os.path.dirname(os.path.abspath(LOCKER_BENCH)))
         return subprocess.run([sys.executable, script, "--rounds", "1", "--seconds", "1", "--connections", "2", *words],
-                              env={**os.environ, "LOCKER_BUILD": build}, capture_output=True, text=True, timeout=120,
+                              env={**os.environ, "LOCKER_BUILD": BUILD}, capture_output=True, text=True, timeout=120,
                               check=False)
 
     def test_each_build_is_divided_by_the_first(self) -> None:
@@ -213,6 +221,34 @@ class Turns(unittest.TestCase):
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertTrue(os.path.exists(f"{floor}.started"))
             self.assertIn("holds no leases", self.turns("--workload", "extend", floor).stderr)
+
+    def start_turns(self, setup: str, *words: str) -> "subprocess.Popen[bytes]":
+        """turns.py with one side, after the Python statement @setup."""
+        process = subprocess.Popen(
+            [sys.executable, "-c", f"import runpy, alternate; {setup}; runpy.run_module('turns', run_name='__main__')",
+             "--connections", "1", "--pipeline", "1", *words, "this"],
+            env={**os.environ, "LOCKER_BUILD": BUILD, "PYTHONPATH": BENCH}, stdout=subprocess.PIPE,
+            start_new_session=True)
+        self.addCleanup(end_group, process)
+        return process
+
+    def test_a_load_ends_among_the_signals_of_its_turns(self) -> None:
+        """Danger: a SIGCONT takes back the stop that LeakSanitizer waits for, and the load spins for ever."""
+        process = self.start_turns("alternate.TURN_SECONDS = 0", "--rounds", "6", "--seconds", "0.1")
+        self.assertEqual(process.wait(60), 0)
+
+    def test_no_load_outlives_its_killed_script(self) -> None:
+        """Danger: it waits for its turn for ever."""
+        process = self.start_turns(
+            "alternate.take_turns = lambda loads: (print(loads[0].pid, flush=True), loads[0].wait())",
+            "--seconds", "60")
+        pid = int(process.stdout.readline())
+        load = os.pidfd_open(pid)
+        self.addCleanup(os.close, load)
+        eventually(lambda: os.path.samefile(f"/proc/{pid}/exe", LOCKER_BENCH), "the load runs")
+        os.kill(pid, signal.SIGSTOP)
+        process.kill()
+        self.assertTrue(select.select([load], [], [], 30)[0], "the load is still there")
 
     def test_compare_divides_ours_by_theirs_whichever_begins(self) -> None:
         with mock.patch.object(sys, "path", [BENCH, *sys.path]):
