@@ -52,6 +52,11 @@ class Bench(unittest.TestCase):
         self.assertEqual(result["answers"], 2 * result["granted"] + result["refused"])
         self.assertEqual(self.held(), before)
 
+    def test_the_time_of_the_server_is_measured(self) -> None:
+        """The other runs with --cpu-of take turns, and so have no leak check."""
+        result = self.bench(*SHORT, "--seconds", 0.5, "--cpu-of", self.cluster[1].process.pid)
+        self.assertGreater(result["server_cpu_us"], 0)
+
     def test_holds_every_key_once(self):
         before = self.held()
         result = self.bench("--workload", "hold", "--keys", 1000, "--pipeline", 16, "--threads", 2)
