@@ -71,6 +71,7 @@ enum mutant {
 	MUTANT_SPLIT_HASTY,           /* ... or these pause for less than a round */
 	MUTANT_SPLIT_UNMEASURED,      /* ... or do so while they have measured no round trip */
 	MUTANT_SPLIT_CREDULOUS,       /* ... or take one slow round for a round trip */
+	MUTANT_SPLIT_UNANSWERED,      /* ... or an attempt that no majority has answered */
 	MUTANT_SPLIT_UNDECIDED,       /* a master that does not vote decides a split */
 	MUTANT_SPLIT_TIED,            /* two winners of a split keep their promises for good */
 	MUTANT_SPLIT_IN_STEP,         /* ... or give way in the same attempt */

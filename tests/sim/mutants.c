@@ -60,6 +60,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SPLIT_HASTY] = "split-hasty",
 	[MUTANT_SPLIT_UNMEASURED] = "split-unmeasured",
 	[MUTANT_SPLIT_CREDULOUS] = "split-credulous",
+	[MUTANT_SPLIT_UNANSWERED] = "split-unanswered",
 	[MUTANT_SPLIT_UNDECIDED] = "split-undecided",
 	[MUTANT_SPLIT_TIED] = "split-tied",
 	[MUTANT_SPLIT_IN_STEP] = "split-in-step",
