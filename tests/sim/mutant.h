@@ -32,28 +32,33 @@ enum mutant {
 	MUTANT_MESSAGE_OLD,         /* messages of any age are taken, T_msg */
 	MUTANT_TOMB_SHORT,          /* freed keys are forgotten at once */
 	/* coordinating, 2.6 */
-	MUTANT_VOTE_TWICE,       /* one master's vote counts as often as it arrives */
-	MUTANT_GRANTED_REVIVES,  /* who votes again for a lock does so after its release, too */
-	MUTANT_LOCK_MINORITY,    /* one vote is a lock */
-	MUTANT_ALONE_OF_MANY,    /* one of several masters answers without a round */
-	MUTANT_ALONE_UNVOTING,   /* the only master answers without a round before it votes */
-	MUTANT_ALONE_ANY_VALUE,  /* the only master releases without comparing the value */
-	MUTANT_LEAD_AT_ONCE,     /* an attempt that fails in its first step takes a lead */
-	MUTANT_LEAD_NEVER,       /* no ballot begins ahead, however often it is STALE */
-	MUTANT_LEAD_ALONE,       /* ... or not beside the promise of a rival */
-	MUTANT_LEAD_IN_RACES,    /* rivals that mostly refuse each other take leads */
-	MUTANT_LEAD_RESTLESS,    /* each attempt adds its own lead */
-	MUTANT_STALE_KEEPS,      /* rivals that are STALE keep their promises for good */
-	MUTANT_STALE_DECIDES,    /* a master that says STALE decides a split */
-	MUTANT_STALE_OUTRANKS,   /* ... or makes the winner at the next master give way */
-	MUTANT_PAUSE_COMPOUNDS,  /* each round of one pause counts as a slow one */
-	MUTANT_TICKET_NEVER,     /* a waiter that sees an end in each attempt takes no ticket */
-	MUTANT_NEWCOMER_HASTY,   /* a newcomer tries while the woken waiter is on its way */
-	MUTANT_OWNER_FORGETS,    /* quick nodes make the queue owner forget a far one */
-	MUTANT_BATCH_UNSEEN,     /* watchers look only after all messages that came together */
-	MUTANT_WRITE_BACK_LATE,  /* a stranger waits with a prepared ballot */
-	MUTANT_WRITE_BACK_HASTY, /* a learned copy is no reason to wait for far masters */
-	MUTANT_WRITE_BACK_EXACT, /* ... if it is a stranger that wants to shorten */
+	MUTANT_VOTE_TWICE,          /* one master's vote counts as often as it arrives */
+	MUTANT_GRANTED_REVIVES,     /* who votes again for a lock does so after its release, too */
+	MUTANT_LOCK_MINORITY,       /* one vote is a lock */
+	MUTANT_ALONE_OF_MANY,       /* one of several masters answers without a round */
+	MUTANT_ALONE_UNVOTING,      /* the only master answers without a round before it votes */
+	MUTANT_ALONE_ANY_VALUE,     /* the only master releases without comparing the value */
+	MUTANT_LEAD_AT_ONCE,        /* an attempt that fails in its first step takes a lead */
+	MUTANT_LEAD_NEVER,          /* no ballot begins ahead, however often it is STALE */
+	MUTANT_LEAD_ALONE,          /* ... or not beside the promise of a rival */
+	MUTANT_LEAD_IN_RACES,       /* rivals that mostly refuse each other take leads */
+	MUTANT_LEAD_RESTLESS,       /* each attempt adds its own lead */
+	MUTANT_STALE_KEEPS,         /* rivals that are STALE keep their promises for good */
+	MUTANT_STALE_DECIDES,       /* a master that says STALE decides a split */
+	MUTANT_STALE_OUTRANKS,      /* ... or makes the winner at the next master give way */
+	MUTANT_LEFTOVER_DECIDES,    /* a master with a leftover decides a split */
+	MUTANT_LEFTOVER_LEADLESS,   /* ... or keeps a ballot from its lead */
+	MUTANT_LEFTOVER_AGELESS,    /* no promise is a leftover, however old */
+	MUTANT_LEFTOVER_YOUNG,      /* ... or each one is */
+	MUTANT_LEFTOVER_UNMEASURED, /* ... or one that is younger than two rounds */
+	MUTANT_PAUSE_COMPOUNDS,     /* each round of one pause counts as a slow one */
+	MUTANT_TICKET_NEVER,        /* a waiter that sees an end in each attempt takes no ticket */
+	MUTANT_NEWCOMER_HASTY,      /* a newcomer tries while the woken waiter is on its way */
+	MUTANT_OWNER_FORGETS,       /* quick nodes make the queue owner forget a far one */
+	MUTANT_BATCH_UNSEEN,        /* watchers look only after all messages that came together */
+	MUTANT_WRITE_BACK_LATE,     /* a stranger waits with a prepared ballot */
+	MUTANT_WRITE_BACK_HASTY,    /* a learned copy is no reason to wait for far masters */
+	MUTANT_WRITE_BACK_EXACT,    /* ... if it is a stranger that wants to shorten */
 	MUTANT_ALL_RACE, /* all clients of a thread go on after a split, and all readers write back
 			  */
 	MUTANT_READ_REWRITES,         /* a reader writes back what a majority has accepted */

@@ -69,17 +69,15 @@ static void far_rivals_need_two_rounds(void **state)
 	assert_decided_within(far_apart(5, 146, NULL), 5, 650);
 }
 
-/* No node has measured a round trip, and master 5 has just lost its power. Danger: the losers are
- * back before the winner's next request has arrived, until that one gives way, too. */
-static void losers_that_know_no_round_trip_stay_away(void **state)
+/* No node has measured a round trip, and master 5 has just lost its power. */
+static void assert_cold_rivals_decide(unsigned way_ms, unsigned ms)
 {
-	(void)state;
 	for (unsigned k = 0; k < KEYS; k++) {
 		struct fixture *f = fixture_new(5, NULL);
 		for (unsigned from = 1; from <= 5; from++) {
 			fixture_cut(f, from, 5, true);
 			for (unsigned to = 1; to <= 5; to++)
-				f->way_ms[from][to] = 70;
+				f->way_ms[from][to] = way_ms;
 		}
 		char key[24];
 		(void)snprintf(key, sizeof key, "k%u", k);
@@ -88,13 +86,28 @@ static void losers_that_know_no_round_trip_stay_away(void **state)
 			tags[i] = fixture_lock_wait(f, 1 + i, key, "v", TTL_MS, WAIT_MS);
 			fixture_run_ms(f, 24);
 		}
-		fixture_run_ms(f, 900);
+		fixture_run_ms(f, ms);
 		unsigned granted = 0;
 		for (unsigned i = 0; i < 4; i++)
 			granted += fixture_is_ok(f, tags[i]);
 		assert_int_equal(granted, 1);
 		fixture_free(f);
 	}
+}
+
+/* Danger: the losers are back before the winner's next request has arrived, until that one gives
+ * way, too. */
+static void losers_that_know_no_round_trip_stay_away(void **state)
+{
+	(void)state;
+	assert_cold_rivals_decide(70, 900);
+}
+
+/* Danger: each promise is older than T_again, so nobody has a majority of voters, or wins. */
+static void slow_promises_are_no_leftovers(void **state)
+{
+	(void)state;
+	assert_cold_rivals_decide(110, 1500);
 }
 
 /* Nodes 1 and 2 each lack a link to another master, so for some keys each has its own decider.
@@ -192,17 +205,70 @@ static void waiter_beside_a_restarted_master_shuts_no_key(void **state)
 	assert_no_key_is_shut_by(f, 4);
 }
 
+enum leftover { COPY, PROMISE };
+
+/* Node 4 is no master. It dies, and master 1 alone keeps its lock. */
+static struct fixture *with_leftover(const char *key, enum leftover kind, unsigned way_ms)
+{
+	struct fixture *f = fixture_new_masters(4, 3, fixture_one_slot);
+	fixture_move_apart(f, way_ms);
+	if (kind == PROMISE) {
+		fixture_lose(f, 4, 2, MSG_TRYLOCK);
+		fixture_lose(f, 4, 3, MSG_TRYLOCK);
+	}
+	uint64_t tag = fixture_lock(f, 4, key, "old", TTL_MS);
+	fixture_run_ms(f, UINT64_C(4) * way_ms);
+	assert_int_equal(fixture_is_ok(f, tag), kind == COPY);
+	if (kind == COPY) {
+		fixture_lose(f, 4, 1, MSG_RELEASE);
+		assert_int_equal(fixture_await(f, fixture_release(f, 4, key, "old")), OUT_OK);
+	}
+	fixture_crash(f, 4);
+	fixture_run_ms(f, 500);
+	return f;
+}
+
+/* Danger: where master 1 decides a split, both rivals lose it, time after time. */
+static void assert_decided_beside(enum leftover kind, unsigned ms)
+{
+	for (unsigned k = 0; k < KEYS; k++) {
+		char key[24];
+		(void)snprintf(key, sizeof key, "k%u", k);
+		struct fixture *f = with_leftover(key, kind, 40);
+		uint64_t first = fixture_lock_wait(f, 2, key, "x", TTL_MS, WAIT_MS);
+		uint64_t second = fixture_lock_wait(f, 3, key, "y", TTL_MS, WAIT_MS);
+		fixture_run_ms(f, ms);
+		assert_int_equal(fixture_is_ok(f, first) + fixture_is_ok(f, second), 1);
+		fixture_free(f);
+	}
+}
+
+static void dead_copy_decides_no_split(void **state)
+{
+	(void)state;
+	assert_decided_beside(COPY, 650);
+}
+
+static void dead_promise_decides_no_split(void **state)
+{
+	(void)state;
+	assert_decided_beside(PROMISE, 200);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(master_below_its_ceiling_decides_no_split),
 		cmocka_unit_test(far_rivals_need_two_rounds),
 		cmocka_unit_test(losers_that_know_no_round_trip_stay_away),
+		cmocka_unit_test(slow_promises_are_no_leftovers),
 		cmocka_unit_test(two_winners_do_not_keep_a_free_key_from_each_other),
 		cmocka_unit_test(two_winners_beside_a_dead_master_do_not_either),
 		cmocka_unit_test(two_winners_of_three_masters_do_not_either),
 		cmocka_unit_test(waiter_beside_a_full_disk_shuts_no_key),
 		cmocka_unit_test(waiter_beside_a_restarted_master_shuts_no_key),
+		cmocka_unit_test(dead_copy_decides_no_split),
+		cmocka_unit_test(dead_promise_decides_no_split),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -244,6 +244,7 @@ static bool is_refusal(uint8_t verdict)
 
 struct failure {
 	unsigned refused, held_confirmed, limit;
+	unsigned leftovers, rival_promises;
 	bool stale;
 	bool promised_to_one; /* one instance, confirmed or not, on a majority */
 	bool in_the_way;  /* one instance, and what may be it, leaves no majority of the asked */
@@ -268,6 +269,10 @@ static struct failure explain(const struct engine *e, const struct op *op)
 			f.remaining_ns = a->remaining_ns;
 		if (op->verdicts[i] != VERDICT_HELD)
 			continue;
+		if (said_leftover(e, op, i))
+			f.leftovers++;
+		else if (op->flags[i] & MSG_UNCONFIRMED)
+			f.rival_promises++;
 		if (!(op->flags[i] & MSG_UNCONFIRMED)) {
 			f.held_confirmed++;
 			confirmed = confirmed || ballot_eq(a->uid, uid);
@@ -360,14 +365,12 @@ static void give_way(struct engine *e, struct op *op, const struct failure *f)
 	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
 
-/* A coordinator with too few voters would only keep the key from those that have enough. No rival
- * withdraws a confirmed copy. But in the first attempts its RELEASE may still be on a detour. */
+/* A coordinator with too few voters would only keep the key from those that have enough. */
 static bool can_win(const struct engine *e, const struct op *op, const struct failure *f)
 {
 	unsigned voters = round_count(e, op, VERDICT_ACK) + f->refused;
 	voters -= round_count(e, op, VERDICT_SHADOW);
-	if (op->attempts >= 3)
-		voters -= f->held_confirmed;
+	voters -= f->leftovers;
 	return voters >= e->masters.majority;
 }
 
@@ -389,9 +392,9 @@ static bool wins_split(const struct engine *e, const struct op *op, const struct
 static bool take_lead(struct engine *e, const struct op *op, const struct failure *f)
 {
 	uint64_t lead_ns = 2 * (e->now.fast_ns - op->t0_ns);
-	if (op->attempts < 3 || f->held_confirmed > 0 || round_count(e, op, VERDICT_SHADOW) > 0)
+	if (op->attempts < 3)
 		return false;
-	if (round_count(e, op, VERDICT_HELD) >= round_count(e, op, VERDICT_STALE))
+	if (f->rival_promises >= round_count(e, op, VERDICT_STALE))
 		return false; /* an ordinary race must not use up the leads of this thread */
 	if (lead_ns == 0) /* its own master has refused: without a rest this step would not end */
 		return false;
@@ -404,11 +407,9 @@ static bool take_lead(struct engine *e, const struct op *op, const struct failur
 
 /* After STALE the promises stay for the next attempt. Rivals that are STALE time after time would
  * keep theirs from each other for good, so from the third attempt on they have a split. */
-static bool needs_only_a_ballot(
-	const struct engine *e, const struct op *op, const struct failure *f)
+static bool needs_only_a_ballot(const struct op *op, const struct failure *f)
 {
-	bool meets_promise = round_count(e, op, VERDICT_HELD) > f->held_confirmed;
-	return f->stale && (op->attempts < 3 || !meets_promise);
+	return f->stale && (op->attempts < 3 || f->rival_promises == 0);
 }
 
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
@@ -417,7 +418,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	bool goes_on = keeps_seat || !stands_back(e, op);
 	bool leads = goes_on && f->stale && take_lead(e, op, f);
-	bool outrun = leads || needs_only_a_ballot(e, op, f);
+	bool outrun = leads || needs_only_a_ballot(op, f);
 	op->races = false;
 	if (goes_on && rivals && !f->promised_to_one)
 		op_race(e, op);

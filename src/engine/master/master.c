@@ -177,6 +177,8 @@ static bool on_trylock(
 		lease_raise_maxn(e, ref, m->uid.n);
 		reply->verdict = VERDICT_HELD;
 		tell_instance(e, lease_at(e, ref), reply);
+		if (lease_at(e, ref)->flags & LEASE_UNCONFIRMED)
+			reply->held_ns = lease_held_ns(lease_at(e, ref), &e->now);
 		ask_if_overdue(e, ref);
 		return answer_if_covered(e, m->uid.n, reply);
 	}

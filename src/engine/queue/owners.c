@@ -16,6 +16,18 @@ static unsigned first_of(const struct engine *e, const struct op *op, uint16_t m
 	return best;
 }
 
+/* No rival withdraws a confirmed copy. But in the first attempts its RELEASE may still be on a
+ * detour. An old promise is that of a coordinator which is dead, or too slow to wait for. */
+bool said_leftover(const struct engine *e, const struct op *op, unsigned index)
+{
+	if (op->verdicts[index] != VERDICT_HELD)
+		return false;
+	if (!(op->flags[index] & MSG_UNCONFIRMED))
+		return op->attempts >= 3;
+	uint64_t took_ns = e->now.fast_ns - op->t0_ns; /* no round trip may be measured yet */
+	return op->answers[index].held_ns > round_again_ns(e) + 2 * took_ns;
+}
+
 unsigned masters_before(const struct engine *e, const struct op *op, unsigned index)
 {
 	unsigned before = 0;
@@ -36,7 +48,7 @@ unsigned deciding_master(const struct engine *e, const struct op *op)
 {
 	uint16_t mask = masters_reachable(e, op->slot) & (uint16_t)~masters_silent(e);
 	for (unsigned i = 0; i < e->cfg.n_masters; i++)
-		if (takes_no_side(op->verdicts[i]))
+		if (takes_no_side(op->verdicts[i]) || said_leftover(e, op, i))
 			mask &= (uint16_t)~(1u << i);
 	return first_of(e, op, mask);
 }

@@ -25,6 +25,8 @@ struct op *queue_head_of(const struct engine *e, uint64_t hash, struct bytes key
 void queue_wake(struct engine *e, struct op *head);
 
 /* ---- owners.c: which master keeps the queue of a key ---- */
+/* Has the master at @index refused this attempt for something that no rival will withdraw? */
+bool said_leftover(const struct engine *e, const struct op *op, unsigned index);
 /* How many masters, linked or not, come before the one at @index in the key's rendezvous order.
  * Not those that have said STALE: no rival has their promise. */
 unsigned masters_before(const struct engine *e, const struct op *op, unsigned index);
