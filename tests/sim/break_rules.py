@@ -4,7 +4,8 @@
 usage: break_rules.py PATCH SOURCE_DIR OUT_DIR FILE...
 
 Each FILE of SOURCE_DIR goes to OUT_DIR, with _ for / in its name. PATCH is a unified diff of SOURCE_DIR. It may be off
-by some lines, but where a line that it changes has changed itself, it has to be mended by hand.
+by some lines. Where a line of a hunk has changed, it has to be mended by hand: a switch that lands beside its line
+would break another rule.
 """
 import pathlib
 import shutil
@@ -19,11 +20,11 @@ def main(patch: str, source: str, out: str, *files: str) -> int:
         for name in files:
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(pathlib.Path(source, name), tree / name)
-        done = subprocess.run(["patch", "-p1", "--batch", "--no-backup-if-mismatch", "-d", folder, "-i",
-                               str(pathlib.Path(patch).resolve())],
+        done = subprocess.run(["patch", "-p1", "--batch", "--fuzz=0", "--no-backup-if-mismatch", "-d", folder,
+                               "-i", str(pathlib.Path(patch).resolve())],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:
-            print(f"{patch}: what it changes has changed itself; mend it by hand:\n{done.stdout}{done.stderr}",
+            print(f"{patch}: a line of a hunk has changed; mend it by hand:\n{done.stdout}{done.stderr}",
                   file=sys.stderr)
             return 1
         for name in files:
