@@ -53,6 +53,8 @@ enum mutant {
 	MUTANT_LEFTOVER_UNMEASURED, /* ... or one that is younger than two rounds */
 	MUTANT_PAUSE_COMPOUNDS,     /* each round of one pause counts as a slow one */
 	MUTANT_TICKET_NEVER,        /* a waiter that sees an end in each attempt takes no ticket */
+	MUTANT_TICKET_CHOOSY,       /* ... nor one that meets another instance at each master */
+	MUTANT_TICKET_STALE,        /* ... or one takes it that is only STALE, and gets no lead */
 	MUTANT_NEWCOMER_HASTY,      /* a newcomer tries while the woken waiter is on its way */
 	MUTANT_OWNER_FORGETS,       /* quick nodes make the queue owner forget a far one */
 	MUTANT_BATCH_UNSEEN,        /* watchers look only after all messages that came together */

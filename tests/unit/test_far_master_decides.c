@@ -161,7 +161,7 @@ static void parked_waiter_begins_with_a_short_wait(void **state)
 	for (unsigned ms = 0; attempts == 0 && ms < LEASE_MS / 2; ms++)
 		fixture_run_ms(f, 1);
 	fixture_run_ms(f, 300);
-	assert_in_range(attempts, 3, 5);
+	assert_int_equal(attempts, 4); /* then it is back in the queue */
 	fixture_free(f);
 }
 

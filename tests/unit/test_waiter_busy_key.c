@@ -95,6 +95,52 @@ static void far_waiter_takes_a_ticket_although_each_attempt_sees_an_end(void **s
 	all_are_served(15, 1, all, 3);
 }
 
+/* The client of node 1 releases and asks again at once: the key changes hands every 4 ms. That of
+ * the last node waits for it. */
+static void assert_served_beside_a_fast_key(
+	struct fixture *f, unsigned owner, unsigned start_ms, unsigned within_ms)
+{
+	struct client near = client(1, 'k', 0);
+	choose_key(&near, owner);
+	uint64_t tag = 0;
+	for (unsigned ms = 0; tag == 0 || !fixture_is_ok(f, tag); ms++) {
+		assert_in_range(ms, 0, start_ms + within_ms);
+		if (ms == start_ms)
+			tag = fixture_lock_wait(f, f->n, near.key, "far", 10000, 60000);
+		for (unsigned step = IDLE; step <= RELEASES; step++)
+			client_step(f, &near, ms);
+		fixture_run_ms(f, 1);
+	}
+	fixture_free(f);
+}
+
+/* Its requests reach masters 1 and 2 at different points of the key's cycle. Danger: each attempt
+ * passes for a split, and the waiter takes no ticket. */
+static void far_waiter_takes_a_ticket_although_no_instance_is_in_its_way(void **state)
+{
+	for (unsigned start_ms = 100; start_ms < 104; start_ms++) {
+		struct fixture *f = set_up(20, 1, NULL, 0);
+		f->way_ms[2][FAR] = f->way_ms[FAR][2] = 19;
+		assert_served_beside_a_fast_key(f, 1, start_ms, 500);
+	}
+}
+
+/* Danger: after each STALE it goes back into the queue, and no ballot of its turn leads. */
+static void far_replica_leads_in_its_turn(void **state)
+{
+	enum { REPLICA = MASTERS + 1 };
+	for (unsigned start_ms = 300; start_ms < 304; start_ms++) {
+		struct fixture *f = fixture_new_masters(REPLICA, MASTERS, NULL);
+		fixture_move_apart(f, 1);
+		for (unsigned id = 1; id <= MASTERS; id++)
+			f->way_ms[id][REPLICA] = f->way_ms[REPLICA][id] = id == 2 ? 110 : 100;
+		for (char key[] = "a"; *key < 'u'; ++*key) /* it measures that */
+			assert_int_equal(
+				fixture_await(f, fixture_lock(f, REPLICA, key, "v", 500)), OUT_OK);
+		assert_served_beside_a_fast_key(f, 2, start_ms, 2 * PATIENCE_MS);
+	}
+}
+
 static void idempotent_far_waiter_takes_a_ticket_too(void **state)
 {
 	for (unsigned owner = 1; owner <= MASTERS; owner++) {
@@ -147,6 +193,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(far_waiter_takes_a_ticket_although_each_attempt_sees_an_end),
+		cmocka_unit_test(far_waiter_takes_a_ticket_although_no_instance_is_in_its_way),
+		cmocka_unit_test(far_replica_leads_in_its_turn),
 		cmocka_unit_test(idempotent_far_waiter_takes_a_ticket_too),
 		cmocka_unit_test(owner_learns_of_a_far_node_that_has_never_won),
 		cmocka_unit_test(newcomer_yields_until_the_far_waiter_has_come),

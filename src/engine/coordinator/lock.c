@@ -522,8 +522,11 @@ static void failed(struct engine *e, struct op *op)
 	bool has_time = e->now.fast_ns < lock_wait_until_ns(e, op);
 	bool doubted = f.held_confirmed > 0 && round_count(e, op, VERDICT_SHADOW) > 0;
 	bool believes = op->wait && (has_time ? op->attempts > 3 : doubted);
+	/* On a key that changes hands fast no two masters may show the same instance. STALE alone
+	 * needs a lead, not a ticket. */
+	bool in_use = has_time && taken && round_count(e, op, VERDICT_HELD) > 0;
 	bool settled = f.held_by_one || (f.promised_to_one && op->idempotent) ||
-		       (f.in_the_way && believes);
+		       (believes && (f.in_the_way || in_use));
 	if (f.limit >= e->masters.blocking || settled || is_last_attempt(e, op)) {
 		withdraw(e, op);
 		op->prev = (struct ballot){};
