@@ -8,6 +8,7 @@ by some lines. Where a line of a hunk has changed, it has to be mended by hand: 
 would break another rule.
 """
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -24,8 +25,9 @@ def main(patch: str, source: str, out: str, *files: str) -> int:
                                "-i", str(pathlib.Path(patch).resolve())],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:
-            print(f"{patch}: a line of a hunk has changed; mend it by hand:\n{done.stdout}{done.stderr}",
-                  file=sys.stderr)
+            failures = [line for line in done.stdout.splitlines() if not re.match("patching|Hunk .* succeeded", line)]
+            print(f"{patch}: a line of a hunk has changed; mend it by hand:", *failures, done.stderr,
+                  sep="\n", file=sys.stderr)
             return 1
         for name in files:
             shutil.copyfile(tree / name, pathlib.Path(out, name.replace("/", "_")))
