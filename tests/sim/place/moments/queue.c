@@ -442,7 +442,7 @@ const struct scenario queue_moments[] = {
 	{"left-promise", "the same, but it dies in a lock that only this master has promised",
 		.ms = 1000, .nodes = 4, .faults_from_ms = 400, .faults_ms = 404, .delay_ms = 30,
 		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 2000, .exact = true,
-		.acts = ACTS{{0, OPERATOR, DROP, 4, 200, .leaves = N(2) | N(3)},
+		.acts = ACTS{{0, OPERATOR, DROP, 4, 200, .leaves = N(2) | N(3) | N(5) | N(6)},
 			{5, A, LOCK, 4, 2000}, {50, OPERATOR_2, RESTART, 4, 900},
 			{400, B, LOCK, 2, 2000}, {400, C, LOCK, 3, 2000}, {400, E, WAITFOR, 2},
 			{0}}},
