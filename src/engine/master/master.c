@@ -153,6 +153,19 @@ uint32_t master_vote_on_free_key(
 	return ref;
 }
 
+/* Out of line, for the sake of the vote on a free key. */
+[[gnu::noinline]] static bool refuse_as_held(
+	struct engine *e, uint32_t ref, const struct msg *m, struct msg *reply)
+{
+	lease_raise_maxn(e, ref, m->uid.n);
+	reply->verdict = VERDICT_HELD;
+	tell_instance(e, lease_at(e, ref), reply);
+	if (lease_at(e, ref)->flags & LEASE_UNCONFIRMED)
+		reply->held_ns = lease_held_ns(lease_at(e, ref), &e->now);
+	ask_if_overdue(e, ref);
+	return answer_if_covered(e, m->uid.n, reply);
+}
+
 static bool on_trylock(
 	struct engine *e, uint64_t hash, uint32_t ref, const struct msg *m, struct msg *reply)
 {
@@ -173,15 +186,8 @@ static bool on_trylock(
 		lease_end(e, hash, ref); /* as CONFIRM does */
 		ref = 0;
 	}
-	if (ref != 0) {
-		lease_raise_maxn(e, ref, m->uid.n);
-		reply->verdict = VERDICT_HELD;
-		tell_instance(e, lease_at(e, ref), reply);
-		if (lease_at(e, ref)->flags & LEASE_UNCONFIRMED)
-			reply->held_ns = lease_held_ns(lease_at(e, ref), &e->now);
-		ask_if_overdue(e, ref);
-		return answer_if_covered(e, m->uid.n, reply);
-	}
+	if (ref != 0)
+		return refuse_as_held(e, ref, m, reply);
 	(void)master_vote_on_free_key(e, hash, m, reply);
 	return true;
 }
