@@ -174,12 +174,15 @@ static void with_five_masters(void **state)
 static void stale_rivals_do_not_keep_their_promises(void **state)
 {
 	assert_in_range(ms_until_granted(3, 40, 319), 0, PROMISED_MS);
+	assert_in_range(ms_until_granted(3, 10, 867), 0, PROMISED_MS);
+	assert_in_range(ms_until_granted(5, 20, 758), 0, PROMISED_MS);
 }
 
 /* Danger: the first master says STALE to both rivals, so nobody wins their splits. */
 static void stale_master_decides_no_split(void **state)
 {
 	assert_in_range(ms_until_granted(3, 40, 505), 0, PROMISED_MS);
+	assert_in_range(ms_until_granted(3, 75, 2180), 0, PROMISED_MS);
 }
 
 /* Danger: it takes the first master for that of another winner, and gives way with the loser. */
