@@ -11,7 +11,8 @@ engine_files = [
     'operation/op.c', 'operation/round.c', 'operation/silence.c',
     'queue/hooks.c', 'queue/newcomer.c', 'queue/queue.c', 'queue/observe.c', 'queue/owners.c',
     'queue/waiter.c', 'queue/tickets.c', 'queue/watch.c',
-    'coordinator/alone.c', 'coordinator/config.c', 'coordinator/extend.c', 'coordinator/lock.c', 'coordinator/read.c', 'coordinator/release.c', 'coordinator/shorten.c', 'coordinator/steps.c', 'coordinator/update.c',
+    'coordinator/alone.c', 'coordinator/config.c', 'coordinator/extend.c', 'coordinator/failure.c',
+    'coordinator/lock.c', 'coordinator/read.c', 'coordinator/release.c', 'coordinator/shorten.c', 'coordinator/steps.c', 'coordinator/update.c',
     'engine.c', 'linger.c', 'peek.c', 'saved.c', 'scan.c', 'validate.c']
 engine_sources = files(engine_files)
 engine_lib = static_library('engine', engine_sources,

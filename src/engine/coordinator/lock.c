@@ -1,5 +1,5 @@
 /* LOCK: vote and commit in one round (protocol.md 2.6, 2.7), waiting in line, and giving up. */
-#include "engine/coordinator/coordinator.h"
+#include "engine/coordinator/failure.h"
 
 static void wait_in_queue(struct engine *e, struct op *op)
 {
@@ -237,56 +237,6 @@ static void grant(struct engine *e, struct op *op, unsigned votes)
 	op->timer_ns = 0;
 }
 
-static bool is_refusal(uint8_t verdict)
-{
-	return verdict == VERDICT_HELD || verdict == VERDICT_STALE || verdict == VERDICT_SHADOW;
-}
-
-struct failure {
-	unsigned refused, held_confirmed, limit;
-	unsigned leftovers, rival_promises;
-	bool stale;
-	bool promised_to_one; /* one instance, confirmed or not, on a majority */
-	bool in_the_way;  /* one instance, and what may be it, leaves no majority of the asked */
-	bool held_by_one; /* one confirmed instance on a blocking set */
-	uint64_t remaining_ns;
-	unsigned before_ms; /* note_time() */
-};
-
-static struct failure explain(const struct engine *e, const struct op *op)
-{
-	struct failure f = {.limit = round_count(e, op, VERDICT_LIMIT)};
-	struct ballot uid;
-	unsigned best = round_best_uid(e, op, VERDICT_HELD, &uid);
-	unsigned shadows = 0;
-	bool confirmed = false;
-	for (unsigned i = 0; i < e->cfg.n_masters; i++) {
-		const struct answer *a = &op->answers[i];
-		f.refused += is_refusal(op->verdicts[i]);
-		f.stale |= op->verdicts[i] == VERDICT_STALE;
-		shadows += op->verdicts[i] == VERDICT_SHADOW;
-		if (op->verdicts[i] == VERDICT_SHADOW && a->remaining_ns > f.remaining_ns)
-			f.remaining_ns = a->remaining_ns;
-		if (op->verdicts[i] != VERDICT_HELD)
-			continue;
-		if (said_leftover(e, op, i))
-			f.leftovers++;
-		else if (op->flags[i] & MSG_UNCONFIRMED)
-			f.rival_promises++;
-		if (!(op->flags[i] & MSG_UNCONFIRMED)) {
-			f.held_confirmed++;
-			confirmed = confirmed || ballot_eq(a->uid, uid);
-		}
-		if (ballot_eq(a->uid, uid) && a->remaining_ns > f.remaining_ns)
-			f.remaining_ns = a->remaining_ns;
-	}
-	f.held_by_one = confirmed && best >= e->masters.blocking;
-	f.promised_to_one = best >= e->masters.majority;
-	f.in_the_way =
-		best + shadows > 0 && count_bits(op->asked) - best - shadows < e->masters.majority;
-	return f;
-}
-
 /* Only an extension compares values. Until one has been refused the lock may be the client's. */
 static bool may_be_its_own(const struct op *op)
 {
@@ -353,72 +303,13 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 	}
 }
 
-/* Pause longer, by the time of this round: so long the next attempt of a rival may need. A slow
- * round may have met a loss. Two in a row tell of a round trip that is not measured yet. */
-static void give_way(struct engine *e, struct op *op, const struct failure *f)
-{
-	uint64_t took_ns = e->now.fast_ns - op->t0_ns;
-	uint64_t most_ms = f->before_ms > BACKOFF_CAP_MS ? f->before_ms : BACKOFF_CAP_MS;
-	uint64_t most_ns = most_ms * NS_PER_MS;
-	most_ns = most_ns > 2 * e->rtt_ns ? most_ns : 2 * e->rtt_ns;
-	uint64_t due_ns = op->timer_ns + (took_ns < most_ns ? took_ns : most_ns);
-	op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
-}
-
-/* A coordinator with too few voters would only keep the key from those that have enough. */
-static bool can_win(const struct engine *e, const struct op *op, const struct failure *f)
-{
-	unsigned voters = round_count(e, op, VERDICT_ACK) + f->refused;
-	voters -= round_count(e, op, VERDICT_SHADOW);
-	voters -= f->leftovers;
-	return voters >= e->masters.majority;
-}
-
-/* A rival may reach an earlier master than the one that decides here, and take itself for the
- * winner as well. Both would keep their promises for good. So the one with the later master gives
- * way first, and before its fourth attempt, after which a waiter goes back into the queue. */
-static bool wins_split(const struct engine *e, const struct op *op, const struct failure *f)
-{
-	unsigned decider = deciding_master(e, op);
-	if (!can_win(e, op, f) || op->verdicts[decider] != VERDICT_ACK)
-		return false;
-	unsigned before = masters_before(e, op, decider);
-	return before == 0 || op->prev.n == 0 || op->attempts + before < 4;
-}
-
-/* A busy key of the same bucket may overtake each ballot on its way. Then the next one begins
- * ahead, also beside fewer promises of rivals than STALEs: these are overtaken as well. The rest
- * after a lead is longer than the lead, so that the clocks catch up. */
-static bool take_lead(struct engine *e, const struct op *op, const struct failure *f)
-{
-	uint64_t lead_ns = 2 * (e->now.fast_ns - op->t0_ns);
-	if (op->attempts < 3)
-		return false;
-	if (f->rival_promises >= round_count(e, op, VERDICT_STALE))
-		return false; /* an ordinary race must not use up the leads of this thread */
-	if (lead_ns == 0) /* its own master has refused: without a rest this step would not end */
-		return false;
-	if (!round_in_window(e, op) || e->now.fast_ns < e->lead_at_ns)
-		return false;
-	e->lead_at_ns = e->now.fast_ns + 4 * lead_ns;
-	ballot_merge(e, ballot_next(e) + lead_ns / 1000);
-	return true;
-}
-
-/* After STALE the promises stay for the next attempt. Rivals that are STALE time after time would
- * keep theirs from each other for good, so from the third attempt on they have a split. */
-static bool needs_only_a_ballot(const struct op *op, const struct failure *f)
-{
-	return f->stale && (op->attempts < 3 || f->rival_promises == 0);
-}
-
 static void try_again(struct engine *e, struct op *op, const struct failure *f)
 {
-	bool keeps_seat = wins_split(e, op, f);
+	bool keeps_seat = split_is_won(e, op, f);
 	bool rivals = f->refused > 0 && round_count(e, op, VERDICT_SHADOW) == 0;
 	bool goes_on = keeps_seat || !stands_back(e, op);
-	bool leads = goes_on && f->stale && take_lead(e, op, f);
-	bool outrun = leads || needs_only_a_ballot(op, f);
+	bool leads = goes_on && f->stale && stale_take_lead(e, op, f);
+	bool outrun = leads || stale_needs_only_a_ballot(op, f);
 	op->races = false;
 	if (goes_on && rivals && !f->promised_to_one)
 		op_race(e, op);
@@ -438,7 +329,7 @@ static void try_again(struct engine *e, struct op *op, const struct failure *f)
 	op->state = OPS_LOCK_BACKOFF;
 	round_retry_later(e, op);
 	if (rivals && !keeps_seat)
-		give_way(e, op, f);
+		split_give_way(e, op, f);
 }
 
 /* The key is taken, and the cluster is there: so many refuse, or, where masters are away, so many
@@ -483,16 +374,6 @@ static void go_behind(struct engine *e, struct op *op)
 	wait_in_queue(e, op);
 }
 
-/* Keep the time of this attempt for the next one. Returns that of the attempt before. */
-static unsigned note_time(const struct engine *e, struct op *op)
-{
-	unsigned before_ms = op->attempts > 1 ? op->failed_ms : 0;
-	uint64_t took_ms = (e->now.fast_ns - op->t0_ns) / NS_PER_MS;
-	took_ms = took_ms < GIVE_WAY_MS_MAX ? took_ms : GIVE_WAY_MS_MAX;
-	op->failed_ms = op->heard >= e->masters.majority ? (uint8_t)took_ms : 0;
-	return before_ms;
-}
-
 static void failed(struct engine *e, struct op *op)
 {
 	attempt_ends(e, op);
@@ -502,11 +383,11 @@ static void failed(struct engine *e, struct op *op)
 		op_free(e, op);
 		return;
 	}
-	struct failure f = explain(e, op);
+	struct failure f = failure_explain(e, op);
 	if (f.refused >= e->masters.blocking && count_bits(op->answered) >= e->masters.majority)
 		round_rtt_refused(e, op);
 	op->heard = (uint8_t)count_bits(op->answered);
-	f.before_ms = note_time(e, op);
+	f.before_ms = failure_note_time(e, op);
 	bool cut_short =
 		e->now.fast_ns - op->t0_ns < lease_window_ns(e, op) && round_outstanding(op) > 0;
 	bool taken = is_taken(e, op, &f);
@@ -574,7 +455,7 @@ static unsigned count_refusals(const struct engine *e, const struct op *op, unsi
  * rivals need the votes back. */
 static bool may_prove_held(const struct engine *e, const struct op *op)
 {
-	struct failure f = explain(e, op);
+	struct failure f = failure_explain(e, op);
 	bool adopts = op->idempotent && round_count(e, op, VERDICT_HELD) > 0 &&
 		      round_count(e, op, VERDICT_ACK) == 0;
 	return !f.held_by_one && !f.promised_to_one && (adopts || f.held_confirmed > 0);
