@@ -47,7 +47,7 @@ enum mutant {
 	MUTANT_STALE_DECIDES,       /* a master that says STALE decides a split */
 	MUTANT_STALE_OUTRANKS,      /* ... or makes the winner at the next master give way */
 	MUTANT_LEFTOVER_DECIDES,    /* a master with a leftover decides a split */
-	MUTANT_LEFTOVER_LEADLESS,   /* ... or keeps a ballot from its lead */
+	MUTANT_LEFTOVER_LEADLESS,   /* ... or keeps a ballot from its lead, as a doubt does */
 	MUTANT_LEFTOVER_AGELESS,    /* no promise is a leftover, however old */
 	MUTANT_LEFTOVER_YOUNG,      /* ... or each one is */
 	MUTANT_LEFTOVER_UNMEASURED, /* ... or one that is younger than two rounds */

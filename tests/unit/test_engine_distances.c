@@ -208,6 +208,28 @@ static void busy_key_shuts_no_key_with_a_dead_copy(void **state)
 	fixture_free(b.f);
 }
 
+/* Master 3 has heard of the lock before from master 1 alone, and its questions are lost. Danger:
+ * that SHADOW keeps each ballot from its lead. */
+static void busy_key_shuts_no_key_in_doubt(void **state)
+{
+	struct busy b = busy_new();
+	assert_int_equal(fixture_await(b.f, fixture_lock(b.f, 2, "free", "old", TTL_MS)), OUT_OK);
+	fixture_run_ms(b.f, 30);
+	fixture_delay(b.f, 3, 2, MSG_SYNC);
+	fixture_resync(b.f, 3);
+	fixture_run_ms(b.f, 50);
+	fixture_lose(b.f, 2, 3, MSG_RELEASE);
+	fixture_lose(b.f, 3, 0, MSG_READ);
+	assert_int_equal(fixture_await(b.f, fixture_release(b.f, 2, "free", "old")), OUT_OK);
+	fixture_let_go_of(b.f, MSG_SYNC);
+	busy_run_ms(&b, 100);
+	assert_int_equal(fixture_stats(b.f, 3).shadows, 1);
+	uint64_t tag = fixture_lock(b.f, 3, "free", "v", TTL_MS);
+	busy_run_ms(&b, 100);
+	assert_true(fixture_is_ok(b.f, tag));
+	fixture_free(b.f);
+}
+
 /* Masters 1 to 3 say STALE to each attempt of the far nodes 4 and 5. Danger: each of these keeps
  * its own vote for the next attempt, and neither gets ahead of the busy key beside the other's
  * HELD. */
@@ -299,6 +321,7 @@ int main(void)
 		cmocka_unit_test(one_pause_counts_as_one_slow_round),
 		cmocka_unit_test(busy_key_shuts_no_other_key_of_its_bucket),
 		cmocka_unit_test(busy_key_shuts_no_key_with_a_dead_copy),
+		cmocka_unit_test(busy_key_shuts_no_key_in_doubt),
 		cmocka_unit_test(busy_key_shuts_no_key_that_two_rivals_want),
 		cmocka_unit_test(ballot_out_of_reach_starts_no_endless_leads),
 		cmocka_unit_test(leads_of_many_attempts_do_not_add_up),
