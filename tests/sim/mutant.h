@@ -115,6 +115,7 @@ enum mutant {
 	MUTANT_ORPHAN_RENEWS, /* a waiter whose client has left extends until its wait ends */
 	MUTANT_WAITER_CHOOSY, /* a waiter does not extend copies that are enough for a repair */
 	MUTANT_ADOPTER_HIDES, /* a head that extends keeps the next waiter from comparing */
+	MUTANT_ADOPTER_GUESSES,    /* an idempotent waiter compares the first of single copies */
 	MUTANT_ADOPTER_TICKETLESS, /* an idempotent waiter takes no ticket on a busy key */
 	MUTANT_OWNER_IMPATIENT,    /* the queue owner learns nothing from a late attempt */
 	MUTANT_HELD_UNCOMPARED,    /* LOCK IDEMPOTENT says "held" of what may be its own */

@@ -103,6 +103,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ORPHAN_RENEWS] = "orphan-renews",
 	[MUTANT_WAITER_CHOOSY] = "waiter-choosy",
 	[MUTANT_ADOPTER_HIDES] = "adopter-hides",
+	[MUTANT_ADOPTER_GUESSES] = "adopter-guesses",
 	[MUTANT_ADOPTER_TICKETLESS] = "adopter-ticketless",
 	[MUTANT_OWNER_IMPATIENT] = "owner-impatient",
 	[MUTANT_HELD_UNCOMPARED] = "held-uncompared",

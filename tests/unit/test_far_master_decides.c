@@ -205,6 +205,19 @@ static void wait_leaves_time_for_the_write_back(void **state)
 	fixture_free(f);
 }
 
+/* The near masters show the client's lock and a dead promise. Danger: the waiter compares only the
+ * promise, and then stands in the queue behind its own lock. */
+static void waiter_finds_its_own_lock_beside_a_promise(void **state)
+{
+	struct fixture *f = held_beside_a_rivals_promise();
+	fixture_sever(f, 1, 3);
+	f->way_ms[2][3] = f->way_ms[3][2] = 80;
+	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "v", LEASE_MS, 20000);
+	fixture_run_ms(f, 1500);
+	assert_true(fixture_is_ok(f, tag));
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -217,6 +230,7 @@ int main(void)
 		cmocka_unit_test(parked_waiter_begins_with_a_short_wait),
 		cmocka_unit_test(short_lease_outlives_the_far_master),
 		cmocka_unit_test(wait_leaves_time_for_the_write_back),
+		cmocka_unit_test(waiter_finds_its_own_lock_beside_a_promise),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -289,7 +289,10 @@ static void held(struct engine *e, struct op *op, const struct failure *f)
 		op->adopting = true;
 		op->compares = op->wait;
 		op->renewed = false; /* what it has written before may be another lock */
-		(void)round_best_uid(e, op, VERDICT_HELD, &op->uid);
+		if (f->held_by_one || f->promised_to_one)
+			(void)round_best_uid(e, op, VERDICT_HELD, &op->uid);
+		else /* only the value tells which of the copies may be the client's */
+			op->uid = (struct ballot){};
 		op_go(e, op, OPS_EXTEND);
 	} else if (!op->wait || e->now.fast_ns >= lock_wait_until_ns(e, op)) {
 		give_up(e, op, OUT_HELD);
