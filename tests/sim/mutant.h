@@ -186,6 +186,7 @@ enum mutant {
 	MUTANT_ORIGINAL_NEVER,     /* strangers write back a value that has never changed */
 	MUTANT_ORIGINAL_ANY,       /* a client is refused for a value that no majority has */
 	MUTANT_ORIGINAL_AGAIN,     /* ... if the last write has only renewed it */
+	MUTANT_UPDATE_UNRENEWED,   /* an update takes a missed renewal for a rival's value */
 	MUTANT_EXTEND_HASTY,       /* a write is finished before a far master can answer */
 	MUTANT_EXTEND_DAWDLES,     /* ... or only when a short lease is over */
 	MUTANT_EXTEND_ESTIMATES,   /* ... or after two round trips to a far master that has died */

@@ -167,6 +167,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_ORIGINAL_NEVER] = "original-never",
 	[MUTANT_ORIGINAL_ANY] = "original-any",
 	[MUTANT_ORIGINAL_AGAIN] = "original-again",
+	[MUTANT_UPDATE_UNRENEWED] = "update-unrenewed",
 	[MUTANT_EXTEND_HASTY] = "extend-hasty",
 	[MUTANT_EXTEND_DAWDLES] = "extend-dawdles",
 	[MUTANT_EXTEND_ESTIMATES] = "extend-estimates",

@@ -278,6 +278,20 @@ static void fetched_value_takes_back_no_promise(void **state)
 	fixture_free(f);
 }
 
+/* Node 1 still takes itself for sticky. Danger: the holder hears UNKNOWN, although nobody can have
+ * seen its value. */
+static void update_goes_on_over_a_missed_renewal(void **state)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "old", LEASE_MS);
+	fixture_lose(f, 2, 1, 0);
+	assert_int_equal(fixture_await(f, fixture_update(f, 2, "k", "old", "old")), OUT_OK);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "old", "new")), OUT_OK);
+	fixture_assert_copy(f, 2, "k", "new");
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -296,6 +310,7 @@ int main(void)
 		cmocka_unit_test(two_lone_writes_make_no_majority),
 		cmocka_unit_test(fetched_value_is_a_learned_copy_of_that_write),
 		cmocka_unit_test(fetched_value_takes_back_no_promise),
+		cmocka_unit_test(update_goes_on_over_a_missed_renewal),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

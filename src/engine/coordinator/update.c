@@ -40,6 +40,12 @@ static bool is_original(uint64_t op_id)
 	return op_id % 2 == 0;
 }
 
+/* No other value can have been decided between these two writes of one instance. */
+static bool is_same_value(uint64_t op_id, uint64_t base_op)
+{
+	return op_id == base_op || (is_original(op_id) && is_original(base_op));
+}
+
 /* The writers of a value are a majority that a RELEASE of the value before cannot touch, so they
  * have to keep the lease for as long as any of those who were promised it under that value: the
  * copies of others may be taken away (protocol.md 2.6; simulator, seed 5143). */
@@ -242,7 +248,7 @@ static void prepared_update(struct engine *e, struct op *op, const struct answer
 	bool repeated = op->has_token && token_ok && bytes_eq(value, op_new_value(e, op));
 	/* Once an ACCEPT of ours was out, it may have taken effect and been overwritten, with the
 	 * very value it began from: only the unchanged record says that it has not. */
-	bool unchanged = a->op_id == op->base_op && ballot_eq(a->uid, op->base_uid);
+	bool unchanged = is_same_value(a->op_id, op->base_op) && ballot_eq(a->uid, op->base_uid);
 	if (mine || (repeated && !bytes_eq(value, op_value(e, op))))
 		accept_start(e, op, ACCEPT_OWN, value, a->op_id, 0);
 	else if (op->maybe && !unchanged)
@@ -301,8 +307,7 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
  * who promised the guard keeps any other write up to it from a majority. */
 static bool has_no_later_value(const struct op *op, const struct answer *a)
 {
-	return version_cmp(a->b, op->base_guard) <= 0 || a->op_id == op->base_op ||
-	       (is_original(a->op_id) && is_original(op->base_op));
+	return version_cmp(a->b, op->base_guard) <= 0 || is_same_value(a->op_id, op->base_op);
 }
 
 /* A RELEASE has taken some copies away, and prepares again. Has nobody written over the value
