@@ -164,7 +164,7 @@ byte prm[7];             /* masters whose promise was counted: only their acks c
 #ifdef BUG_STALEREL
 #define GUARDED(m) 0
 #else
-#define GUARDED(m) (pb[m]!=rg)
+#define GUARDED(m) (pb[m]>rg)
 #endif
 #ifdef BUG_EXTANY
 #define SAME_VALUE(m) 1

@@ -18,6 +18,7 @@ enum mutant {
 	MUTANT_RELEASE_UNSEALED,    /* a release or abort does not seal */
 	MUTANT_RELEASE_ANY,         /* whatever is held is released */
 	MUTANT_RELEASE_UNGUARDED,   /* a release ignores who has prepared meanwhile */
+	MUTANT_GUARD_EXACT,         /* a master that has missed a PREPARE refuses the RELEASE */
 	MUTANT_RELEASE_SHADOWED,    /* a shadow acknowledges a release of it knows not what */
 	MUTANT_ABORT_CONFIRMED,     /* an abort takes away what somebody has adopted */
 	MUTANT_PREV_CONFIRMED,      /* a retry takes away what was granted */

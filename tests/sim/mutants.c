@@ -9,6 +9,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_UNSEALED] = "release-unsealed",
 	[MUTANT_RELEASE_ANY] = "release-any",
 	[MUTANT_RELEASE_UNGUARDED] = "release-unguarded",
+	[MUTANT_GUARD_EXACT] = "guard-exact",
 	[MUTANT_RELEASE_SHADOWED] = "release-shadowed",
 	[MUTANT_ABORT_CONFIRMED] = "abort-confirmed",
 	[MUTANT_PREV_CONFIRMED] = "prev-confirmed",

@@ -164,11 +164,13 @@ static void test_master_obeys_names_exactly(void **state)
 	send_uid(f, MSG_ABORT, a); /* confirmed: spared */
 	send_uid(f, MSG_RELEASE, other);
 	send_uid(f, MSG_ABORT, other);
-	struct msg guarded = {
-		.type = MSG_RELEASE, .key = bytes_str("k"), .uid = a, .b = {a.n + 1, a.cid, 0}};
+	struct msg guarded = {.type = MSG_PREPARE, .key = bytes_str("k"), .b = {a.n + 1, a.cid, 0}};
+	fixture_msg(f, 2, 1, guarded);
+	guarded = (struct msg){
+		.type = MSG_RELEASE, .key = bytes_str("k"), .uid = a, .b = {a.n, a.cid, 0}};
 	fixture_msg(f, 2, 1, guarded);
 	assert_int_equal(held_token(f), a.n);
-	guarded.b.n = a.n;
+	guarded.b.n = a.n + 1;
 	fixture_msg(f, 2, 1, guarded);
 	assert_int_equal(held_token(f), 0);
 	send_uid(f, MSG_CONFIRM, a); /* installs nothing */

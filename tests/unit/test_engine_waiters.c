@@ -8,7 +8,7 @@
 
 #include "cluster_fixture.h"
 
-/* Master 2 refuses a RELEASE whose guard is not the ballot that it has promised. */
+/* Master 2 refuses a RELEASE whose guard is below the ballot that it has promised. */
 static void test_refused_release_wakes_nobody(void **state)
 {
 	(void)state;
@@ -18,12 +18,13 @@ static void test_refused_release_wakes_nobody(void **state)
 	tag = fixture_op(f, 2,
 		(struct op_request){
 			.kind = OP_WAITRELEASE, .key = bytes_str("k"), .wait_ms = 30000});
+	fixture_promise_to_rival(f, 2, "k");
 	fixture_msg(f, 1, 2,
 		(struct msg){.type = MSG_RELEASE,
 			.req = 1,
 			.key = bytes_str("k"),
 			.uid = x,
-			.b = {x.n, x.cid, 1}});
+			.b = {x.n, x.cid, 0}});
 	fixture_run_ms(f, 100);
 	assert_null(fixture_result(f, tag));
 	assert_int_equal(fixture_outcome(f, fixture_release(f, 1, "k", "x")), OUT_OK);

@@ -111,7 +111,7 @@ static void release_goes_on_over_a_renewal(void **state)
 	release_frees_the_key(f);
 }
 
-/* Half of the others still have the value of before, and refuse the guard. */
+/* Half of the others still have the value of before, and have promised a rival. */
 static void release_goes_on_beside_a_missed_write(void **state)
 {
 	for (unsigned n = 3; n <= 5; n += 2) {
@@ -121,6 +121,8 @@ static void release_goes_on_beside_a_missed_write(void **state)
 			fixture_lose(f, 1, id, MSG_ACCEPT);
 		assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
 		fixture_let_go(f);
+		for (unsigned id = 2; id <= n / 2 + 1; id++)
+			fixture_promise_to_rival(f, id, "k");
 		fixture_crash(f, n);
 		release_frees_the_key(f);
 	}
@@ -201,13 +203,11 @@ static void release_waits_for_a_far_promise(void **state)
 	release_frees_the_key(f);
 }
 
-/* Master 2 has missed the write, and refuses the guard. Its promise would be lost. */
+/* Master 2 has promised a rival, and refuses the guard. Its promise would be lost. */
 static void release_waits_for_a_far_acknowledgement(void **state)
 {
 	struct fixture *f = with_a_far_master(60);
-	fixture_lose(f, 1, 2, MSG_ACCEPT);
-	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "v", "v")), OUT_OK);
-	fixture_let_go(f);
+	fixture_promise_to_rival(f, 2, "k");
 	fixture_lose(f, 1, 2, MSG_PREPARE);
 	release_frees_the_key(f);
 }
@@ -345,6 +345,25 @@ static void extension_beside_a_restart_waits_for_a_far_master(void **state)
 	extend_beside_a_restart(false);
 }
 
+/* The lock reaches the far master 1 after the PREPARE of its own release. Master 3 restarts
+ * before the RELEASE, and learns a doubt. Danger: master 1 refuses the guard, and the key stays
+ * shut. */
+static void release_takes_a_copy_that_has_missed_its_prepare(void **state)
+{
+	enum { WAY_MS = 70 };
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_move_apart(f, WAY_MS);
+	f->way_ms[2][3] = f->way_ms[3][2] = 0;
+	fixture_lock_ok(f, 2, "k", "v", LONG_LEASE_MS);
+	fixture_run_ms(f, 2);
+	uint64_t release = fixture_release(f, 1, "k", "v");
+	fixture_run_ms(f, 5 * WAY_MS / 2);
+	fixture_resync(f, 3);
+	assert_int_equal(fixture_await(f, release), OUT_OK);
+	assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "next", 1000)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -366,6 +385,7 @@ int main(void)
 		cmocka_unit_test(write_waits_for_a_far_promise),
 		cmocka_unit_test(slow_write_is_waited_for),
 		cmocka_unit_test(shortening_write_waits_for_its_witness),
+		cmocka_unit_test(release_takes_a_copy_that_has_missed_its_prepare),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

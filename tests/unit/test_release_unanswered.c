@@ -165,11 +165,11 @@ static bool note_for_third(struct fixture *f, uint8_t from, uint8_t to, const st
 	*noted = *m;
 	noted->key = bytes_str("a");
 	noted->value = bytes_str(m->type == MSG_ACCEPT ? "w" : "");
-	return m->type == MSG_ACCEPT;
+	return true;
 }
 
-/* The danger: master 3 refuses the RELEASE, for it lacks a write. The client hears UNKNOWN and
- * extends. Then the write arrives, and a double of the RELEASE. */
+/* The danger: master 3 refuses the RELEASE, as one of the first release does that lacks a write.
+ * The client hears UNKNOWN and extends. Then the write arrives, and a double of the RELEASE. */
 static void test_double_of_a_refused_release_does_not_land_after_unknown(void **state)
 {
 	(void)state;
@@ -181,6 +181,11 @@ static void test_double_of_a_refused_release_does_not_land_after_unknown(void **
 	assert_true(fixture_is_ok(f, fixture_update(f, 1, "a", "x", "w")));
 	fixture_link(f, 1, 2, false);
 	uint64_t tag = fixture_release(f, 1, "a", "w");
+	fixture_msg(f, 3, 1,
+		(struct msg){.type = MSG_REPLY,
+			.req_type = MSG_RELEASE,
+			.req = noted[1].req,
+			.verdict = VERDICT_PROMISED});
 	fixture_link(f, 1, 3, false);
 	unsigned ms = 0;
 	for (; fixture_result(f, tag) == NULL; ms++)
