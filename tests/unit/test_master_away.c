@@ -364,6 +364,27 @@ static void release_takes_a_copy_that_has_missed_its_prepare(void **state)
 	fixture_free(f);
 }
 
+/* Master 2 has missed a write. Danger: the reader's PREPARE gets one PROMISE and one ABSENT, and it
+ * says NOQUORUM beside a majority that works. */
+static void read_goes_on_when_its_write_back_meets_a_release(void **state)
+{
+	for (unsigned after_ms = 40; after_ms < 70; after_ms++) {
+		struct fixture *f = fixture_new(3, fixture_one_slot);
+		fixture_lock_ok(f, 1, "k", "u", LONG_LEASE_MS);
+		fixture_lose(f, 1, 2, MSG_ACCEPT);
+		assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
+		fixture_let_go(f);
+		fixture_move_apart(f, 2);
+		fixture_crash(f, 3);
+		uint64_t read = fixture_read(f, 2, "k", true);
+		fixture_run_ms(f, after_ms);
+		(void)fixture_release(f, 1, "k", "v");
+		enum outcome outcome = fixture_await(f, read);
+		assert_true(outcome == OUT_OK || outcome == OUT_NULL);
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -386,6 +407,7 @@ int main(void)
 		cmocka_unit_test(slow_write_is_waited_for),
 		cmocka_unit_test(shortening_write_waits_for_its_witness),
 		cmocka_unit_test(release_takes_a_copy_that_has_missed_its_prepare),
+		cmocka_unit_test(read_goes_on_when_its_write_back_meets_a_release),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -448,6 +448,12 @@ static void retry_with_all(struct engine *e, struct op *op)
 	op_retry_later(e, op);
 }
 
+/* The key may have been released, or have changed hands, since the reader saw it half written. */
+static bool reads_again(const struct engine *e, const struct op *op)
+{
+	return op->goal == GOAL_READ && round_count(e, op, VERDICT_LIMIT) == 0;
+}
+
 /* A majority cannot be had in this round any more. */
 static void round_lost(struct engine *e, struct op *op)
 {
@@ -469,7 +475,7 @@ static void round_lost(struct engine *e, struct op *op)
 		goal_failed(e, op, OUT_LIMIT);
 	else if (e->now.fast_ns < op->deadline_ns && contended)
 		retry_in_turn(e, op);
-	else if (round_is_early(e, op) || trial_is_split(e, op))
+	else if (round_is_early(e, op) || reads_again(e, op) || trial_is_split(e, op))
 		op_retry_later(e, op);
 	else if (round_outstanding(op) == 0)
 		goal_failed(e, op, contended ? OUT_BUSY : OUT_UNKNOWN);
