@@ -151,7 +151,8 @@ enum mutant {
 	MUTANT_WRITE_SITS,   /* a PREPARE or ACCEPT that a rival has split waits for a silent master
 			      */
 	MUTANT_RELEASE_SITS, /* a RELEASE whose guard is outdated waits for a silent master */
-	MUTANT_READER_QUITS, /* a read gives up when its write-back meets a release */
+	MUTANT_RELEASE_YIELDS,    /* a release gives way to a rival until it is too late */
+	MUTANT_READER_QUITS,      /* a read gives up when its write-back meets a release */
 	MUTANT_RELEASE_PREPARES,  /* a release prepares again after its write-back */
 	MUTANT_RELEASE_HEEDLESS,  /* a RELEASE that has removed copies goes on, whatever was written
 				   */

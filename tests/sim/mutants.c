@@ -136,6 +136,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_WITNESS_SITS] = "witness-sits",
 	[MUTANT_WRITE_SITS] = "write-sits",
 	[MUTANT_RELEASE_SITS] = "release-sits",
+	[MUTANT_RELEASE_YIELDS] = "release-yields",
 	[MUTANT_READER_QUITS] = "reader-quits",
 	[MUTANT_RELEASE_HEEDLESS] = "release-heedless",
 	[MUTANT_SILENCE_LATE] = "silence-late",

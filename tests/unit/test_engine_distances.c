@@ -123,7 +123,8 @@ static void strangers_finish_a_write_beside_a_far_master(void **state)
 	fixture_free(f);
 }
 
-/* Danger: long after the pause a release gives way to a rival until its time is over. */
+/* Danger: long after the pause a lost message is repeated late, and a release gives way to a rival
+ * for long. */
 static void one_pause_counts_as_one_slow_round(void **state)
 {
 	struct fixture *f = fixture_new(MASTERS, NULL);
@@ -137,6 +138,11 @@ static void one_pause_counts_as_one_slow_round(void **state)
 	fixture_run_ms(f, 800);
 	fixture_pause(f, 1, false);
 	fixture_run_ms(f, 10000);
+	fixture_lose(f, 1, 0, MSG_TRYLOCK);
+	uint64_t repeated = fixture_lock(f, 1, "lost", "v", TTL_MS);
+	fixture_let_go(f);
+	fixture_run_ms(f, 400);
+	assert_true(fixture_is_ok(f, repeated));
 	for (unsigned later_ms = 3; later_ms-- > 0;) {
 		assert_int_equal(fixture_await(f, fixture_lock(f, 2, "k", "v", TTL_MS)), OUT_OK);
 		fixture_run_ms(f, 10);

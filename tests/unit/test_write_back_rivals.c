@@ -158,6 +158,20 @@ static void release_follows_its_write_back_at_once(void **state)
 	fixture_free(f);
 }
 
+/* A rival has prepared, and never writes. Danger: after four round trips no RELEASE can land in
+ * time, and the holder hears BUSY. */
+static void release_gives_way_only_while_it_has_time(void **state)
+{
+	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
+	fixture_move_apart(f, 75);
+	fixture_promise_to_rival(f, 1, "k");
+	fixture_promise_to_rival(f, 3, "k");
+	fixture_run_ms(f, 10);
+	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "held")), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -169,6 +183,7 @@ int main(void)
 		cmocka_unit_test(far_answer_is_awaited_before_a_write),
 		cmocka_unit_test(holder_that_writes_gives_way_to_no_stranger),
 		cmocka_unit_test(release_follows_its_write_back_at_once),
+		cmocka_unit_test(release_gives_way_only_while_it_has_time),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,11 @@
  * healing of half-done updates: CASPaxos within one lock instance (protocol.md 2.6, 2.7). */
 #include "engine/coordinator/shorten.h"
 
-enum { TRIAL_RTTS = 6 }; /* in an attempt-time: a release may need four in 3/4 of it */
+enum {
+	TRIAL_RTTS = 6,   /* in an attempt-time: a release may need four in 3/4 of it */
+	YIELD_RTTS = 4,   /* so long the second of two rivals stays away ... */
+	RELEASE_RTTS = 2, /* ... and a release then needs so long to prepare */
+};
 
 /* Another master may have had room for the write, or may find some for a late copy of it. */
 [[gnu::cold]] static void lacked_room(struct engine *e, struct op *op)
@@ -391,14 +395,24 @@ static bool comes_second(const struct engine *e, const struct op *op)
 	return false;
 }
 
+/* An update does not: the first rival may be a stranger that never stops. Nor does a release whose
+ * RELEASE could not be sent after that. */
+static bool may_yield(const struct engine *e, const struct op *op)
+{
+	uint64_t needed_ns = (YIELD_RTTS + RELEASE_RTTS) * e->rtt_ns;
+	if (op->kind == OP_RELEASE)
+		return needed_ns < op->deadline_ns &&
+		       release_can_land(e, op->deadline_ns - needed_ns);
+	return op->kind != OP_UPDATE;
+}
+
 /* Rivals that need each other's promises refuse each other for as long as all keep coming back.
- * The second one stays away until the first has asked again, and has written or released. An
- * update does not: the first one may be a stranger that never stops. */
+ * The second one stays away until the first has asked again, and has written or released. */
 static void retry_in_turn(struct engine *e, struct op *op)
 {
-	bool yields = op->kind != OP_UPDATE && comes_second(e, op);
+	bool yields = may_yield(e, op) && comes_second(e, op);
 	op_retry_later(e, op);
-	uint64_t due_ns = op->timer_ns + 4 * e->rtt_ns;
+	uint64_t due_ns = op->timer_ns + YIELD_RTTS * e->rtt_ns;
 	if (yields)
 		op_timer(e, op, due_ns < op->deadline_ns ? due_ns : op->deadline_ns);
 }
