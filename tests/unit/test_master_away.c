@@ -364,25 +364,51 @@ static void release_takes_a_copy_that_has_missed_its_prepare(void **state)
 	fixture_free(f);
 }
 
-/* Master 2 has missed a write. Danger: the reader's PREPARE gets one PROMISE and one ABSENT, and it
- * says NOQUORUM beside a majority that works. */
+/* Master 2 has missed a write, so its write-back may meet the release. Master 3 is away. */
+static struct fixture *half_written(void (*away)(struct fixture *f, unsigned id))
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 1, "k", "u", LONG_LEASE_MS);
+	fixture_lose(f, 1, 2, MSG_ACCEPT);
+	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
+	fixture_let_go(f);
+	fixture_move_apart(f, 2);
+	away(f, 3);
+	fixture_delay(f, 2, 1, MSG_PREPARE);
+	return f;
+}
+
+/* The PREPARE of node 2 gets its own PROMISE, and ABSENT from master 1. */
+static enum outcome meet_the_release(struct fixture *f, uint64_t tag)
+{
+	fixture_run_ms(f, 250);
+	assert_null(fixture_result(f, tag));
+	fixture_delay(f, 1, 2, MSG_RELEASE);
+	(void)fixture_release(f, 1, "k", "v");
+	fixture_run_ms(f, 5);
+	fixture_let_go_of(f, MSG_PREPARE);
+	fixture_run_ms(f, 5);
+	fixture_let_go(f);
+	enum outcome outcome = fixture_await(f, tag);
+	fixture_free(f);
+	return outcome;
+}
+
+/* Danger: the reader says NOQUORUM beside a majority that works. */
 static void read_goes_on_when_its_write_back_meets_a_release(void **state)
 {
-	for (unsigned after_ms = 40; after_ms < 70; after_ms++) {
-		struct fixture *f = fixture_new(3, fixture_one_slot);
-		fixture_lock_ok(f, 1, "k", "u", LONG_LEASE_MS);
-		fixture_lose(f, 1, 2, MSG_ACCEPT);
-		assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "u", "v")), OUT_OK);
-		fixture_let_go(f);
-		fixture_move_apart(f, 2);
-		fixture_crash(f, 3);
-		uint64_t read = fixture_read(f, 2, "k", true);
-		fixture_run_ms(f, after_ms);
-		(void)fixture_release(f, 1, "k", "v");
-		enum outcome outcome = fixture_await(f, read);
-		assert_true(outcome == OUT_OK || outcome == OUT_NULL);
-		fixture_free(f);
-	}
+	struct fixture *f = half_written(fixture_crash);
+	assert_int_equal(meet_the_release(f, fixture_read(f, 2, "k", true)), OUT_NULL);
+	f = half_written(lose_power);
+	assert_int_equal(meet_the_release(f, fixture_read(f, 2, "k", true)), OUT_NULL);
+}
+
+/* Danger: the waiter hears UNKNOWN, and loses its place. */
+static void waiter_goes_on_when_its_write_back_meets_a_release(void **state)
+{
+	struct fixture *f = half_written(fixture_crash);
+	uint64_t tag = fixture_lock_idempotent(f, 2, "k", "next", 1000, 4000);
+	assert_int_equal(meet_the_release(f, tag), OUT_OK);
 }
 
 int main(void)
@@ -408,6 +434,7 @@ int main(void)
 		cmocka_unit_test(shortening_write_waits_for_its_witness),
 		cmocka_unit_test(release_takes_a_copy_that_has_missed_its_prepare),
 		cmocka_unit_test(read_goes_on_when_its_write_back_meets_a_release),
+		cmocka_unit_test(waiter_goes_on_when_its_write_back_meets_a_release),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

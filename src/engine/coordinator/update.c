@@ -424,15 +424,23 @@ static bool shortens_once(const struct engine *e, const struct op *op)
 	       !may_shorten_with(e, op, ACCEPT_OWN);
 }
 
-/* A next round can do without the silent masters if a rival was in the way, or if another master
- * can be a witness. */
+/* A read or an extension has seen a write half done. The key may have been released since, or have
+ * changed hands: its own round tells. */
+static bool may_ask_again(const struct engine *e, const struct op *op)
+{
+	bool writes_back = op->goal == GOAL_READ || op->goal == GOAL_EXTEND;
+	return writes_back && round_count(e, op, VERDICT_LIMIT) == 0;
+}
+
+/* A next round can do without the silent masters if a rival was in the way, if another master can
+ * be a witness, or if no write may be needed any more. */
 static bool leave_the_silent(struct engine *e, struct op *op)
 {
 	if (!round_hangs_on_the_silent(e, op) || shortens_once(e, op))
 		return false;
 	if (resume_release(e, op))
 		return true;
-	if (!meets_a_rival(e, op) && !round_lacks_a_voter(e, op))
+	if (!meets_a_rival(e, op) && !round_lacks_a_voter(e, op) && !may_ask_again(e, op))
 		return false;
 	retry_in_turn(e, op);
 	return true;
@@ -462,12 +470,6 @@ static void retry_with_all(struct engine *e, struct op *op)
 	op_retry_later(e, op);
 }
 
-/* The key may have been released, or have changed hands, since the reader saw it half written. */
-static bool reads_again(const struct engine *e, const struct op *op)
-{
-	return op->goal == GOAL_READ && round_count(e, op, VERDICT_LIMIT) == 0;
-}
-
 /* A majority cannot be had in this round any more. */
 static void round_lost(struct engine *e, struct op *op)
 {
@@ -489,7 +491,7 @@ static void round_lost(struct engine *e, struct op *op)
 		goal_failed(e, op, OUT_LIMIT);
 	else if (e->now.fast_ns < op->deadline_ns && contended)
 		retry_in_turn(e, op);
-	else if (round_is_early(e, op) || reads_again(e, op) || trial_is_split(e, op))
+	else if (round_is_early(e, op) || may_ask_again(e, op) || trial_is_split(e, op))
 		op_retry_later(e, op);
 	else if (round_outstanding(op) == 0)
 		goal_failed(e, op, contended ? OUT_BUSY : OUT_UNKNOWN);
