@@ -199,7 +199,8 @@ static bool on_release(
 	reply->verdict = VERDICT_ACK;
 	if (ref != 0 && ballot_eq(lease_uid(lease_at(e, ref)), m->uid)) {
 		const struct lease *l = lease_at(e, ref);
-		if (m->b.n != 0 && version_cmp(lease_pb(e, l), m->b) > 0) {
+		/* Without a side record only the grant is prepared, and no guard is below that. */
+		if (l->side != 0 && m->b.n != 0 && version_cmp(lease_pb(e, l), m->b) > 0) {
 			reply->verdict = VERDICT_PROMISED;
 			lease_verify(e, ref);
 			return true;
