@@ -155,7 +155,6 @@ enum mutant {
 	MUTANT_READER_QUITS,      /* a read gives up when its write-back meets a release */
 	MUTANT_READER_SITS,       /* ... or waits for a silent master then */
 	MUTANT_EXTEND_QUITS,      /* ... or an extension gives up then */
-	MUTANT_RELEASE_PREPARES,  /* a release prepares again after its write-back */
 	MUTANT_RELEASE_HEEDLESS,  /* a RELEASE that has removed copies goes on, whatever was written
 				   */
 	MUTANT_SILENCE_LATE,      /* a master becomes silent only at the next regular look */

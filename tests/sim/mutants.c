@@ -146,7 +146,6 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_SILENCE_OLD] = "silence-old",
 	[MUTANT_RELEASE_UNLEARNED] = "release-unlearned",
 	[MUTANT_RELEASE_UNRENEWED] = "release-unrenewed",
-	[MUTANT_RELEASE_PREPARES] = "release-prepares",
 	[MUTANT_RELEASE_GUARDLESS] = "release-guardless",
 	[MUTANT_RELEASE_HALVED] = "release-halved",
 	[MUTANT_BREAK_ANY] = "break-any",

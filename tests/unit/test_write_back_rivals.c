@@ -144,20 +144,6 @@ static void scattered_versions_wait_for_no_silent_master(void **state)
 	fixture_free(f);
 }
 
-/* Master 3 has missed a write, and master 1 is away. Danger: a fourth round leaves the RELEASE no
- * time to land, and the holder hears BUSY. */
-static void release_follows_its_write_back_at_once(void **state)
-{
-	struct fixture *f = fixture_new(MASTERS, fixture_one_slot);
-	fixture_lock_ok(f, 1, "k", "held", TTL_MS);
-	fixture_lose(f, 1, 3, MSG_ACCEPT);
-	assert_int_equal(fixture_await(f, fixture_update(f, 1, "k", "held", "new")), OUT_OK);
-	fixture_sever(f, 1, 3);
-	fixture_move_apart(f, 130);
-	assert_int_equal(fixture_await(f, fixture_release(f, 3, "k", "new")), OUT_OK);
-	fixture_free(f);
-}
-
 /* A rival has prepared, and never writes. Danger: after four round trips no RELEASE can land in
  * time, and the holder hears BUSY. */
 static void release_gives_way_only_while_it_has_time(void **state)
@@ -182,7 +168,6 @@ int main(void)
 		cmocka_unit_test(scattered_versions_wait_for_no_silent_master),
 		cmocka_unit_test(far_answer_is_awaited_before_a_write),
 		cmocka_unit_test(holder_that_writes_gives_way_to_no_stranger),
-		cmocka_unit_test(release_follows_its_write_back_at_once),
 		cmocka_unit_test(release_gives_way_only_while_it_has_time),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -65,8 +65,6 @@ void prepare_timeout(struct engine *e, struct op *op); /* also of ACCEPT */
 
 /* ---- release.c ---- */
 void release_start(struct engine *e, struct op *op);
-/* A majority has accepted the value that @op has written back. */
-void release_written_back(struct engine *e, struct op *op);
 /* Can a RELEASE that is sent now land before @deadline_ns, on the fast clock? */
 bool release_can_land(const struct engine *e, uint64_t deadline_ns);
 /* Does the client want to release this grant, with this value? */

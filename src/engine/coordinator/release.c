@@ -66,13 +66,6 @@ bool release_is_repeated(struct engine *e, struct op *op)
 	return true;
 }
 
-/* This node has the last write of @l, and it is of the client's value. */
-static bool is_sticky_for(const struct engine *e, const struct op *op, const struct lease *l)
-{
-	return l != NULL && lease_is_sticky(e, l, op->slot) &&
-	       release_is_of(e, op, l->token, lease_value(l)) && majority_is_reachable(e, op->slot);
-}
-
 void release_start(struct engine *e, struct op *op)
 {
 	CHECK(op->has_token || !op->any_value);
@@ -81,23 +74,15 @@ void release_start(struct engine *e, struct op *op)
 	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
 	const struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
 	op->held_ns = l == NULL ? 0 : lease_held_ns(l, &e->now);
-	if (is_sticky_for(e, op, l))
+	bool sticky = l != NULL && lease_is_sticky(e, l, op->slot) &&
+		      release_is_of(e, op, l->token, lease_value(l)) &&
+		      majority_is_reachable(e, op->slot);
+	if (sticky)
 		release_send(e, op, lease_uid(l), lease_pb(e, l), lease_last_op(e, l));
 	else if (op->idempotent && l != NULL)
 		op_retry_later(e, op); /* another node was asked too, and may need one round */
 	else
 		op_prepare(e, op, GOAL_RELEASE);
-}
-
-/* Another PREPARE might meet another learned copy, and write back again. */
-[[gnu::cold]] void release_written_back(struct engine *e, struct op *op)
-{
-	uint32_t ref = lease_find(e, op->hash, op_key(e, op));
-	const struct lease *l = ref == 0 ? NULL : lease_at(e, ref);
-	if (is_sticky_for(e, op, l) && ballot_eq(lease_uid(l), op->uid))
-		release_send(e, op, op->uid, lease_pb(e, l), lease_last_op(e, l));
-	else
-		prepare_start(e, op);
 }
 
 static void unknown(struct engine *e, struct op *op)

@@ -560,10 +560,8 @@ static void accepted(struct engine *e, struct op *op, unsigned acks)
 			op_go(e, op, OPS_EXTEND);
 		else if (op->goal == GOAL_READ)
 			op_go(e, op, OPS_READ);
-		else if (op->goal == GOAL_RELEASE)
-			release_written_back(e, op);
-		else
-			prepare_start(e, op); /* now it is decided */
+		else /* a RELEASE at once might meet a rival too late, and stay half done */
+			prepare_start(e, op);
 		return;
 	}
 	e->stats.updated++;
