@@ -152,6 +152,7 @@ enum mutant {
 			      */
 	MUTANT_RELEASE_SITS, /* a RELEASE whose guard is outdated waits for a silent master */
 	MUTANT_RELEASE_YIELDS,    /* a release gives way to a rival until it is too late */
+	MUTANT_REDLOCK_PUSHES,    /* ... or far releases at several nodes take no turns */
 	MUTANT_READER_QUITS,      /* a read gives up when its write-back meets a release */
 	MUTANT_READER_SITS,       /* ... or waits for a silent master then */
 	MUTANT_EXTEND_QUITS,      /* ... or an extension gives up then */

@@ -137,6 +137,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_WRITE_SITS] = "write-sits",
 	[MUTANT_RELEASE_SITS] = "release-sits",
 	[MUTANT_RELEASE_YIELDS] = "release-yields",
+	[MUTANT_REDLOCK_PUSHES] = "redlock-pushes",
 	[MUTANT_READER_QUITS] = "reader-quits",
 	[MUTANT_READER_SITS] = "reader-sits",
 	[MUTANT_EXTEND_QUITS] = "extend-quits",

@@ -158,6 +158,40 @@ static void release_gives_way_only_while_it_has_time(void **state)
 	fixture_free(f);
 }
 
+/* The lock's node has died, so each release needs the promises of all others. */
+static bool is_released_at_three_nodes(unsigned way_ms, unsigned apart_ms)
+{
+	const struct op_request release = {.kind = OP_RELEASE,
+		.key = bytes_str("k"),
+		.value = bytes_str("held"),
+		.idempotent = true};
+	struct fixture *f = fixture_new(4, fixture_one_slot);
+	fixture_lock_ok(f, 4, "k", "held", TTL_MS);
+	fixture_move_apart(f, way_ms);
+	fixture_crash(f, 4);
+	uint64_t tags[3];
+	for (unsigned i = 0; i < 3; i++) {
+		tags[i] = fixture_op(f, 3 - i, release);
+		fixture_run_ms(f, apart_ms);
+	}
+	bool released = false;
+	for (unsigned i = 0; i < 3; i++)
+		released |= fixture_await(f, tags[i]) == OUT_OK;
+	fixture_free(f);
+	return released;
+}
+
+/* Danger: none has time to give way, they outbid each other, and the lock stays. Some fail all the
+ * same (protocol.md 4). */
+static void far_releases_at_several_nodes_take_turns(void **state)
+{
+	unsigned released = 0;
+	for (unsigned way_ms = 55; way_ms <= 70; way_ms += 5)
+		for (unsigned apart_ms = 0; apart_ms <= 30; apart_ms += 5)
+			released += is_released_at_three_nodes(way_ms, apart_ms);
+	assert_true(released >= 12); /* of 28 */
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -169,6 +203,7 @@ int main(void)
 		cmocka_unit_test(far_answer_is_awaited_before_a_write),
 		cmocka_unit_test(holder_that_writes_gives_way_to_no_stranger),
 		cmocka_unit_test(release_gives_way_only_while_it_has_time),
+		cmocka_unit_test(far_releases_at_several_nodes_take_turns),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -395,12 +395,12 @@ static bool comes_second(const struct engine *e, const struct op *op)
 	return false;
 }
 
-/* An update does not: the first rival may be a stranger that never stops. Nor does a release whose
- * RELEASE could not be sent after that. */
+/* Not an update: the first rival may be a stranger that never stops. Nor a release that has no time
+ * for it, unless that rival may be the same release at another node. */
 static bool may_yield(const struct engine *e, const struct op *op)
 {
 	uint64_t needed_ns = (YIELD_RTTS + RELEASE_RTTS) * e->rtt_ns;
-	if (op->kind == OP_RELEASE)
+	if (op->kind == OP_RELEASE && !op->idempotent)
 		return needed_ns < op->deadline_ns &&
 		       release_can_land(e, op->deadline_ns - needed_ns);
 	return op->kind != OP_UPDATE;
