@@ -50,6 +50,12 @@ const struct scenario write_moments[] = {
 		.acts = ACTS{{0, A, LOCK, 1, 12000}, {700, OPERATOR, DROP, 1, 6, .leaves = N(2)},
 			{701, A, UPDATE, 1}, {7000, A, RELEASE, 1},
 			{7002, OPERATOR, RESTART, 3, 2300}, {0}}},
+	{"late-yield", "on a slow network two renewals overtake the ballot of the holder's release",
+		.ms = 4700, .nodes = 4, .delay_ms = 75, .faults_from_ms = 3800, .faults_ms = 3805,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 9000, .keeps = true, .exact = true,
+		.acts = ACTS{{0, A, LOCK, 4, 9000}, {200, B, READ, 1}, {200, C, READ, 2},
+			{400, A, EXTEND, 3, 9000, .every = 1, .until = 3400}, {3800, A, RELEASE, 3},
+			{3810, B, UNDO, 1}, {3810, C, UNDO, 2}, {0}}},
 	{"watched-refusal",
 		"a node that has missed a write releases the value before, and a client watches "
 		"the key",
