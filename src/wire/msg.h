@@ -72,7 +72,7 @@ enum verdict {
 	VERDICT_RESYNC,    /* not voting now: quarantine or resynchronisation */
 	VERDICT_CEIL,      /* n above the durable ceiling, which is being raised */
 	VERDICT_LIMIT,     /* no room for another lease */
-	VERDICT_PROMISED,  /* RELEASE: the guard does not match */
+	VERDICT_PROMISED,  /* RELEASE: a later ballot than the guard is prepared */
 	VERDICT_CONFIRMED, /* not sent: no ABORT asks for an answer */
 	VERDICT_ABSENT,    /* EXTEND PREPARE ACCEPT: not live here */
 	VERDICT_OTHER,     /* EXTEND: live, another uid or token */

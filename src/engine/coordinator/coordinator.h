@@ -80,7 +80,7 @@ bool release_is_repeated(struct engine *e, struct op *op);
 /* After a RELEASE: count the masters that acknowledge or promise in this round, and hold a
  * later lock that the client may mean. The first call after an answer judges its age. */
 unsigned release_later_locks(const struct engine *e, struct op *op);
-/* @guard: release only a copy with this prepared ballot. @base_op: the operation that wrote the
+/* @guard: release no copy that has prepared a later ballot. @base_op: the operation that wrote the
  * value which was compared. */
 void release_send(
 	struct engine *e, struct op *op, struct ballot uid, struct version guard, uint64_t base_op);
