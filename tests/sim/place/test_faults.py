@@ -45,6 +45,13 @@ class Faults(unittest.TestCase):
                  "--mutant", "query-never")):
             self.assertRegex(place(scenario, "--faults", *words).stdout, rf"rest: master \d {flaw}")
 
+    def test_no_two_scenarios_have_one_name(self) -> None:
+        """The second one could not be asked for, and the search through all pairs would leave it out."""
+        listed = subprocess.check_output([os.environ["PLACE"], "--list"], text=True, timeout=300)
+        names = re.findall(r"(?m)^  (\S+)", listed.split("\nfaults:")[0])
+        self.assertIn("lock-release", names)
+        self.assertEqual([name for name in names if names.count(name) > 1], [])
+
     def test_a_search_makes_the_same_runs_each_time(self) -> None:
         said = [place("in-line", "--depth", "2", "--part", "8/8").stdout for _ in range(3)]
         self.assertEqual(len({re.findall(r"(\d+) runs", text)[0] for text in said}), 1)

@@ -456,4 +456,16 @@ const struct scenario queue_moments[] = {
 			{140, A, RELEASE, 4}, {305, OPERATOR_2, RESTART, 4, 950},
 			{350, C, LOCK, 2, 10, .key = 1}, {350, D, LOCK, 3, 10, .key = 1},
 			{400, B, LOCK, 5, 2000}, {700, E, WAITFOR, 2}, {0}}},
+	{"own-wait",
+		"a waiter takes up its lock again beside a dead rival's promise, and the third "
+		"master answers late",
+		.ms = 1000, .nodes = 5, .delay_ms = 5, .faults_from_ms = 100, .faults_ms = 104,
+		.attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000, .exact = true,
+		.acts = ACTS{{0, OPERATOR, DROP, 4, 300, .leaves = N(2)},
+			{0, OPERATOR_2, DROP, 5, 300, .leaves = N(1) | N(3)}, {4, B, LOCK, 4, 4000},
+			{4, C, LOCK, 5, 4000}, {12, OPERATOR_2, RESTART, 5, 900},
+			{30, OPERATOR, ISOLATE, 4, 10}, {32, B, RELEASE, 4},
+			{36, OPERATOR, RESTART, 4, 900},
+			{100, OPERATOR, DELAY, 1, 350, .leaves = N(3)},
+			{100, B, LOCK_WAIT, 3, 4000, .wait_ms = 800}, {0}}},
 	{0}};
