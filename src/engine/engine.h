@@ -79,7 +79,7 @@ void engine_save(
  * shards left out. It counts if this master votes without asking others, and is forgotten if it
  * asks them. False: no room, or the key is there already. */
 bool engine_restore(struct engine *e, const struct sync_entry *held);
-/* All that was saved is back. Also for a shard that held nothing. */
+/* All that was saved is back. Also for a shard that held nothing, and if no shard did. */
 void engine_restored(struct engine *e);
 
 void engine_stats(const struct engine *e, struct engine_stats *ret);

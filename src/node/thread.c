@@ -363,16 +363,11 @@ static void budgets_restored(struct node *n)
 static void settle_kept(struct node *n)
 {
 	int error = 0;
-	if (!n->kept)
-		return;
 	for (unsigned i = 0; i < n->cfg.threads && error == 0; i++)
 		error = n->threads[i].not_back;
 	budgets_restored(n);
-	if (error == 0) {
-		for (unsigned i = 0; i < n->cfg.threads; i++)
-			shard_restored(n->threads[i].shard);
+	if (error == 0)
 		return;
-	}
 	kept_log_unusable(n, error);
 	n->kept = false;
 	fill_budgets(n, n->cfg.threads);
@@ -412,9 +407,13 @@ int threads_start(struct node *n, char *why, size_t why_bytes)
 		if (r != 0)
 			(void)snprintf(why, why_bytes, "%s", n->threads[i].why);
 	}
-	if (r == 0)
+	if (r != 0)
+		return r;
+	if (n->kept)
 		settle_kept(n);
-	return r;
+	for (unsigned i = 0; i < n->cfg.threads && (n->kept || n->stopped_clean); i++)
+		shard_restored(n->threads[i].shard);
+	return 0;
 }
 
 void threads_open(struct node *n)

@@ -260,6 +260,25 @@ class SavedLeases(TestCase):
             self.granted(client.cmd("EXTEND", "kept", "me", HELD_MS))
         cluster.close()
 
+    def test_a_master_that_held_nothing_goes_on_beside_a_killed_one_after_a_change(self) -> None:
+        """Danger: each waits for the other's report, for --max-lease."""
+        cluster = self.cluster_of(3)
+        one, two, three = cluster.nodes
+        self.assertEqual(cluster.set_nodes_at_last((1, 2)), b"OK")
+        self.assertEqual(three.terminate(), 0)
+        for late in False, True:
+            cluster.wait_active(20, [one, two])
+            one.kill()
+            self.assertEqual(two.terminate(), 0)
+            self.assertIn("nothing is held", two.log())
+            two.start()
+            if late:
+                eventually(lambda: "resync: asking" in two.log(), "master 2 asks")
+            one.start()
+        cluster.wait_active(20, [one, two])
+        self.hold(two)
+        cluster.close()
+
 
 class TheFile(TestCase):
     """Nearly full nodes, and what else may be at its place."""

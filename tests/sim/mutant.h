@@ -306,8 +306,10 @@ enum mutant {
 	MUTANT_CLEAN_FLOORLESS,      /* the floor is forgotten */
 	MUTANT_CLEAN_OUTDATED,       /* an old copy of the state file is believed */
 	MUTANT_KEPT_FORGETS,         /* what an orderly stop has kept is dropped, and counts */
-	MUTANT_STOPPED_TWICE,     /* a master that stops before it votes notes only what it holds */
-	MUTANT_STOPPED_EARLY,     /* the leases of before an orderly stop are not waited for */
+	MUTANT_RESTORED_ONCE, /* a master that has begun to ask forgets that it was in sync at its
+				 stop */
+	MUTANT_STOPPED_TWICE, /* a master that stops before it votes notes only what it holds */
+	MUTANT_STOPPED_EARLY, /* the leases of before an orderly stop are not waited for */
 	MUTANT_HEAL_EXTEND_ONLY,  /* a write tells no master that it lacks the lock */
 	MUTANT_HEAL_NO_WAIT,      /* key RESYNC without T_wait */
 	MUTANT_HEAL_ANSWERS,      /* the key is voted on meanwhile */

@@ -278,6 +278,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_CLEAN_FLOORLESS] = "clean-floorless",
 	[MUTANT_CLEAN_OUTDATED] = "clean-outdated",
 	[MUTANT_KEPT_FORGETS] = "kept-forgets",
+	[MUTANT_RESTORED_ONCE] = "restored-once",
 	[MUTANT_STOPPED_TWICE] = "stopped-twice",
 	[MUTANT_STOPPED_EARLY] = "stopped-early",
 	[MUTANT_HEAL_EXTEND_ONLY] = "heal-extend-only",

@@ -30,7 +30,8 @@ bool saved_load(struct node *n)
 		CHECK(sync_entry_decode(&rest, &held) == 0);
 		CHECK(engine_restore(n->engine, &held));
 	}
-	if (mine)
+	bool held_nothing = n->after_life != 0 && n->left_ms == 0;
+	if (mine || (held_nothing && !node_is_older(n)))
 		engine_restored(n->engine);
 	return mine;
 }

@@ -41,7 +41,7 @@ static void restore(struct fixture *f, unsigned masters)
 		fixture_restart(f, id);
 		while (sync_entry_decode(&rest, &held) == 0)
 			assert_true(engine_restore(f->node[id].engine, &held));
-		if (saved[id].entries.len > 0) /* a node that holds nothing saves no file */
+		if (saved[id].entries.len > 0) /* the others ask, as if they had no note */
 			engine_restored(f->node[id].engine);
 	}
 }
@@ -248,6 +248,28 @@ static void promise_of_a_dead_master_holds_up_no_comparison(void **state)
 	fixture_free(f);
 }
 
+/* Master 1 was killed, and comes back when master 2 has begun to ask. Danger: each waits for the
+ * other's report, until D_Q. */
+static void master_that_held_nothing_votes_beside_a_killed_one(void **state)
+{
+	struct fixture *f = fixture_new_masters(2, 1, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_change_masters(f, &m, 2, 0);
+	fixture_lock_ok(f, 1, "k", "holder", 100);
+	fixture_run_ms(f, 1000);
+	stop(f, 1, 2);
+	fixture_restart(f, 2);
+	engine_restored(f->node[2].engine);
+	fixture_run_ms(f, 1100);
+	fixture_status(f, 2, NODE_RESYNC);
+	fixture_restart(f, 1);
+	fixture_activate(f, 2, saved[2].top_n);
+	fixture_resync(f, 1);
+	fixture_run_ms(f, 1000);
+	assert_int_equal(fixture_lock_at_last(f, 2, "k", "next", TTL_MS), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -261,6 +283,7 @@ int main(void)
 		cmocka_unit_test(saved_copy_shuts_no_key_of_three),
 		cmocka_unit_test(saved_copy_shuts_no_key_of_five),
 		cmocka_unit_test(master_that_is_added_again_doubts_no_old_lock),
+		cmocka_unit_test(master_that_held_nothing_votes_beside_a_killed_one),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

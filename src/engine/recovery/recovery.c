@@ -478,7 +478,6 @@ void recovery_restart(struct engine *e)
 {
 	CHECK(e->masters.self_index != NO_MASTER);
 	e->recovery.restarted = true;
-	e->recovery.restored = false;
 	e->recovery.next_learn = 0;
 	recovery_look_at(e, e->now.slow_ns);
 }

@@ -133,9 +133,8 @@ struct recovery {
 	uint16_t learn_first; /* a client, or another master, waits for this slot; NO_SLOT */
 	bool in_background;   /* a new master recovers, or compares after that */
 	bool restarted;       /* SILENT slots are to be learnt */
-	bool restored; /* they have what this master held when it stopped, in sync with the others
-			*/
-	bool gave_up;  /* all that was granted before the start has ended: gave_up_n is the floor */
+	bool restored;        /* this master was in sync with the present masters when it stopped */
+	bool gave_up; /* all that was granted before the start has ended: gave_up_n is the floor */
 	uint64_t gave_up_n;
 	bool report_waited_for; /* learn_first was asked for by another master */
 	bool forgetting;        /* RETIRED slots are to be emptied */
