@@ -157,6 +157,7 @@ unit_tests = [
     ['waiter_among_deaf_masters', files('test_waiter_among_deaf_masters.c'), [fixture, engine_dep]],
     ['release_by_stranger', files('test_release_by_stranger.c'), [fixture, engine_dep]],
     ['release_after_expiry', files('test_release_after_expiry.c'), [fixture, engine_dep]],
+    ['release_in_change', files('test_release_in_change.c'), [fixture, engine_dep]],
     ['release_in_doubt', files('test_release_in_doubt.c'), [fixture, engine_dep]],
     ['engine_silent_master', files('test_engine_silent_master.c'), [fixture, engine_dep]],
     ['engine_waiters', files('test_engine_waiters.c'), [fixture, engine_dep]],

@@ -301,17 +301,22 @@ static void send_again_later(struct engine *e, struct op *op)
 	op_timer(e, op, e->now.fast_ns + e->rtt_ns);
 }
 
+/* The old epoch's RELEASE may have reached only some masters. Those that learn the slot note the
+ * next one, so it does not wait for their votes: they would settle the key as a doubt. */
 void release_voided(struct engine *e, struct op *op)
 {
 	bool in_time = may_send_again(e, op);
-	bool enough = majority_is_reachable(e, op->slot);
+	uint16_t asked = masters_reachable(e, op->slot);
 	op->resend = false;
-	if (in_time && enough)
+	if (in_time && majority_is_linked(e) && asked != 0) {
+		struct msg m = {.type = MSG_RELEASE, .uid = op->uid, .b = op->b};
+		op_tell(e, op, &m, own_bit(e) & (uint16_t)~asked);
 		release_send(e, op, op->uid, op->b, op->base_op);
-	else if (in_time && config_is_fresh(e))
+	} else if (in_time && config_is_fresh(e)) {
 		send_again_later(e, op);
-	else
+	} else {
 		unknown_later(e, op);
+	}
 }
 
 /* A write may have reached this master alone, so only the value of the grant rules a lock out. */

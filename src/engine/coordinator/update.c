@@ -291,6 +291,8 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 			mismatch(e, op, a, decided);
 		else if (same < e->masters.majority)
 			accept_start(e, op, ACCEPT_IDENTITY, answer_value(e, a), a->op_id, 0);
+		else if (!op->may_land && !majority_is_linked(e))
+			prepare_start(e, op); /* half a release would shut the key */
 		else
 			release_send(e, op, uid, op->b, a->op_id);
 		break;

@@ -1,0 +1,123 @@
+/* One of three masters has long been dead, and is replaced while a holder releases. Danger: only
+ * one of the others lets go of the lock. Both then doubt it, and the key is shut for its lease. */
+#include "cluster_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+enum { STICKY = 1, OTHER = 2, DEAD = 3, NEW = 4, NO_MASTER_NODE = 5, WAY_MS = 5, LEASE_MS = 60000 };
+
+struct schedule {
+	bool adds;          /* else the dead master is removed */
+	unsigned releaser;  /* the node that the holder asks */
+	unsigned first;     /* the node that acts by the change first ... */
+	unsigned first_ms;  /* ... so long after the request */
+	unsigned others_ms; /* all others follow so much later */
+};
+
+static struct fixture *held_beside_a_dead_master(void)
+{
+	struct fixture *f = fixture_new_masters(NO_MASTER_NODE, DEAD, fixture_one_slot);
+	fixture_move_apart(f, WAY_MS);
+	assert_int_equal(
+		fixture_await(f, fixture_lock(f, STICKY, "k", "holder", LEASE_MS)), OUT_OK);
+	fixture_run_ms(f, 500);
+	fixture_crash(f, DEAD);
+	fixture_run_ms(f, 2000);
+	return f;
+}
+
+static void change(struct fixture *f, struct schedule s)
+{
+	struct engine_members m = fixture_members(f, STICKY);
+	m = s.adds ? fixture_next(&m, NEW, 0) : fixture_next(&m, 0, DEAD);
+	fixture_run_ms(f, s.first_ms);
+	fixture_config(f, s.first, &m);
+	fixture_run_ms(f, s.others_ms);
+	for (unsigned id = 1; id <= f->n; id++)
+		if (id != s.first && id != DEAD)
+			fixture_config(f, id, &m);
+	if (s.adds)
+		fixture_status(f, NEW, NODE_RESYNC);
+}
+
+/* The client repeats a release that has failed. Returns the first outcome. */
+static enum outcome assert_key_gets_free(struct schedule s)
+{
+	struct fixture *f = held_beside_a_dead_master();
+	uint64_t tag = fixture_release(f, s.releaser, "k", "holder");
+	change(f, s);
+	enum outcome outcome = fixture_await(f, tag);
+	fixture_run_ms(f, 500);
+	if (outcome != OUT_OK)
+		(void)fixture_await(f, fixture_release(f, s.releaser, "k", "holder"));
+	assert_int_equal(fixture_await(f, fixture_lock(f, OTHER, "k", "next", LEASE_MS)), OUT_OK);
+	fixture_free(f);
+	return outcome;
+}
+
+/* The RELEASE of the old epoch is dropped. The next one must not wait until the slot votes. */
+static void masters_that_learn_hear_of_the_release(void **)
+{
+	for (unsigned ms = 0; ms <= WAY_MS; ms++) {
+		struct schedule s = {
+			.releaser = STICKY, .first = OTHER, .first_ms = ms, .others_ms = 20};
+		assert_int_equal(assert_key_gets_free(s), OUT_OK);
+		s.adds = true;
+		assert_int_equal(assert_key_gets_free(s), OUT_OK);
+	}
+}
+
+/* It has the lock back from the other master's report, and the new master would learn its doubt. */
+static void own_master_hears_of_it_too(void **)
+{
+	for (unsigned ms = 0; ms <= WAY_MS; ms++) {
+		struct schedule s = {.adds = true,
+			.releaser = STICKY,
+			.first = STICKY,
+			.first_ms = ms,
+			.others_ms = 3};
+		assert_int_equal(assert_key_gets_free(s), OUT_OK);
+	}
+}
+
+/* A master has promised, and acts by the change before the coordinator does. */
+static void no_release_goes_to_a_minority(void **)
+{
+	for (unsigned ms = WAY_MS; ms <= 2 * WAY_MS; ms++) {
+		struct schedule s = {.releaser = NO_MASTER_NODE,
+			.first = STICKY,
+			.first_ms = ms,
+			.others_ms = 20};
+		(void)assert_key_gets_free(s);
+		s.releaser = OTHER;
+		(void)assert_key_gets_free(s);
+	}
+}
+
+/* Danger: its round asks nobody, and ends UNKNOWN. */
+static void master_that_is_left_alone_finishes_its_release(void **)
+{
+	struct fixture *f = fixture_new_masters(2, 2, fixture_one_slot);
+	struct engine_members m = fixture_members(f, STICKY);
+	fixture_lock_ok(f, STICKY, "k", "holder", LEASE_MS);
+	fixture_lose(f, STICKY, OTHER, MSG_RELEASE);
+	uint64_t tag = fixture_release(f, STICKY, "k", "holder");
+	m = fixture_next(&m, 0, OTHER);
+	fixture_config_all(f, &m);
+	assert_int_equal(fixture_await(f, tag), OUT_OK);
+	fixture_free(f);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(masters_that_learn_hear_of_the_release),
+		cmocka_unit_test(own_master_hears_of_it_too),
+		cmocka_unit_test(no_release_goes_to_a_minority),
+		cmocka_unit_test(master_that_is_left_alone_finishes_its_release),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
