@@ -386,6 +386,7 @@ enum mutant {
 	MUTANT_RIVAL_ROOMLESS, /* ... or stops its slot if that lock does not fit */
 	MUTANT_ROOM_REPLACED,  /* entries that a page of a report has replaced still take room */
 	MUTANT_MERGE_HASTY,    /* a master that was cut off goes on with the first report it gets */
+	MUTANT_WEIGH_UNASKED,  /* ... or asks no coordinator of a reported promise */
 	MUTANT_COPY_REPORTED,  /* a master that was removed reports what it has copied as a replica
 				*/
 	MUTANT_FORGOT_FINAL, /* a master that has just started waits for none that has no memory yet

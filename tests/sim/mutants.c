@@ -356,6 +356,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RIVAL_ROOMLESS] = "rival-roomless",
 	[MUTANT_ROOM_REPLACED] = "room-replaced",
 	[MUTANT_MERGE_HASTY] = "merge-hasty",
+	[MUTANT_WEIGH_UNASKED] = "weigh-unasked",
 	[MUTANT_COPY_REPORTED] = "copy-reported",
 	[MUTANT_FORGOT_FINAL] = "forgot-final",
 	[MUTANT_SYNC_UNMERGED] = "sync-unmerged",

@@ -1,5 +1,5 @@
-/* A master that is added is told of an attempt that is under way. Its coordinator gives it up, and
- * does not tell the new master, which had no vote to give. Nobody holds the key. */
+/* A master that learns is told of an attempt that is under way. Its coordinator gives it up, and
+ * does not tell that master, which had no vote to give. Nobody holds the key. */
 #include "cluster_fixture.h"
 
 #include <setjmp.h>
@@ -35,8 +35,37 @@ static void shut(void **state)
 	fixture_free(f);
 }
 
+/* Two of three masters were killed, and end their D_Q one after the other. The masters have changed
+ * before, so each asks for reports. Danger: both doubt an attempt of the waiter, for its lease. */
+static void aborted_attempt_is_not_doubted_after_an_outage(void **)
+{
+	for (unsigned ms = 0; ms < 60; ms += 5) {
+		struct fixture *f = fixture_new_masters(4, 4, fixture_one_slot);
+		struct engine_members m = fixture_members(f, 1);
+		fixture_change_masters(f, &m, 0, 4);
+		fixture_move_apart(f, 5);
+		fixture_crash(f, 4);
+		for (unsigned id = 2; id <= 3; id++) {
+			fixture_crash(f, id);
+			fixture_restart(f, id);
+			fixture_status(f, id, NODE_RESYNC);
+		}
+		uint64_t tag = fixture_lock_wait(f, 1, "a", "waiter", 60000, 100000);
+		fixture_run_ms(f, 2000 + ms);
+		for (unsigned id = 2; id <= 3; id++) {
+			fixture_activate(f, id, engine_hlc(f->node[1].engine));
+			fixture_run_ms(f, 3000);
+		}
+		assert_true(fixture_is_ok(f, tag));
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(shut)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(shut),
+		cmocka_unit_test(aborted_attempt_is_not_doubted_after_an_outage),
+	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -111,6 +111,18 @@ static bool is_worth_a_wait(const struct engine *e, const struct slot_job *j, ui
 	       (patient && learn_depends(e, j, ref, count_bits(missing(e, j))));
 }
 
+/* True: wait for the missing reports. Meanwhile the coordinator of a reported promise may tell that
+ * it has given up: its ABORT went only to the masters that had voted. */
+static bool weigh(struct engine *e, const struct slot_job *j, uint32_t ref)
+{
+	const uint16_t promised = LEASE_REPORTED | LEASE_UNCONFIRMED;
+	if (!is_worth_a_wait(e, j, ref))
+		return false;
+	if ((lease_at(e, ref)->flags & (promised | LEASE_IN_DOUBT)) == promised)
+		promise_ask_if_aborted(e, ref);
+	return true;
+}
+
 /* A lock that a client believes in is known to a master of every blocking set. A master that kept
  * its memory asks those of before the change, and waits T_att for all that were there then: the
  * holders of a lock on a bare majority have to see that it is one. */
@@ -287,7 +299,7 @@ static bool work_off(struct engine *e, struct slot_job *j)
 		if (j->state == JOB_CLEARING)
 			j->open |= !clear(e, j, v[i]);
 		else if (j->state == JOB_WEIGHING)
-			j->open |= is_worth_a_wait(e, j, v[i].ref);
+			j->open |= weigh(e, j, v[i].ref);
 		else if (j->state == JOB_ENDING)
 			end_if_over(e, v[i]);
 		else if (j->kind == JOB_COMPARE)

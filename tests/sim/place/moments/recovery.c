@@ -357,6 +357,15 @@ const struct scenario recovery_moments[] = {
 			{200, OPERATOR, RESTART, 3, 850}, {300, OPERATOR, SHUTDOWN, 2, 10},
 			{300, OPERATOR_2, RESTART, 1, 100}, {700, B, LOCK, 2, 2000},
 			{700, C, WAITFOR, 2}, {0}}},
+	{"outage-waiter",
+		"after a removal most masters are killed, and end their D_Q one after the other "
+		"while a client waits",
+		.ms = 2000, .masters = 4, .membership = true, .delay_ms = 2, .faults_from_ms = 1366,
+		.faults_ms = 1370, .max_lease_ms = 1000, .unslewed = true, .exact = true,
+		.acts = ACTS{{0, OPERATOR, SETNODES, 1, .leaves = N(4)},
+			{200, OPERATOR, RESTART, 4, 1750}, {300, OPERATOR_2, RESTART, 2},
+			{300, OPERATOR_3, RESTART, 3, 250}, {300, OPERATOR_3, RESTART, 5, 250},
+			{1270, B, LOCK_WAIT, 1, 1000, .wait_ms = 700}, {0}}},
 	{"rest-promised",
 		"a master meets the promise of a lock that it lacks while another one is away; "
 		"both masters of that lock start with their entries",
