@@ -370,6 +370,7 @@ enum mutant {
 	MUTANT_HEAL_UNADOPTED,    /* a comparison keeps a promise that is a lock elsewhere */
 	MUTANT_HEAL_LONG,         /* a repaired lock lasts as long as the doubt before it */
 	MUTANT_HEAL_UNASKED,      /* one report of a comparison stops the vote on a key */
+	MUTANT_HEAL_PUT_OFF,      /* each repair that fails puts the next comparison off */
 	MUTANT_STOPPED_FORGETS,   /* what was released just before an orderly stop comes back */
 	MUTANT_LINGER_NEVER,      /* a master stops before the others have repaired a young lock */
 	MUTANT_LINGER_VOTES,      /* ... or votes for more locks until it stops */
@@ -387,6 +388,7 @@ enum mutant {
 	MUTANT_ROOM_REPLACED,  /* entries that a page of a report has replaced still take room */
 	MUTANT_MERGE_HASTY,    /* a master that was cut off goes on with the first report it gets */
 	MUTANT_WEIGH_UNASKED,  /* ... or asks no coordinator of a reported promise */
+	MUTANT_PROMISE_STALLS, /* half a promise stops a slot for as long as a lock does */
 	MUTANT_COPY_REPORTED,  /* a master that was removed reports what it has copied as a replica
 				*/
 	MUTANT_FORGOT_FINAL, /* a master that has just started waits for none that has no memory yet

@@ -142,6 +142,34 @@ static void comparison_does_without_a_deaf_master(void **state)
 	}
 }
 
+static void third_has_a_low_ceiling(struct engine_config *cfg)
+{
+	fixture_one_slot(cfg);
+	if (cfg->self == 3)
+		cfg->ceiling_n = UINT64_C(1800000000000000) - UINT64_C(1577836800000000) +
+				 3000000; /* for 3 s of the fixture's wall clock */
+}
+
+/* Master 3 cannot raise its ceiling, so the repair of each new lock fails. Danger: it never
+ * compares, and keeps a copy whose release it has missed. */
+static void failing_repairs_put_no_comparison_off(void **state)
+{
+	struct fixture *f = fixture_new(3, third_has_a_low_ceiling);
+	fixture_lock_ok(f, 1, "k", "v", LEASE_MS);
+	fixture_lose(f, 0, 3, MSG_RELEASE);
+	for (char key[] = "A"; *key <= 'Z'; ++*key) {
+		fixture_lock_ok(f, 1, key, "v", 3000);
+		if (*key == 'P') {
+			assert_true(fixture_is_ok(f, fixture_release(f, 1, "k", "v")));
+			fixture_assert_copy(f, 3, "k", "v");
+			fixture_missed(f, 3);
+		}
+		fixture_run_ms(f, 500);
+	}
+	assert_int_equal(fixture_outcome(f, fixture_read(f, 3, "k", false)), OUT_NULL);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -152,6 +180,7 @@ int main(void)
 		cmocka_unit_test(comparison_ends_when_the_master_is_left_alone),
 		cmocka_unit_test(comparison_of_a_new_master_is_reported),
 		cmocka_unit_test(comparison_does_without_a_deaf_master),
+		cmocka_unit_test(failing_repairs_put_no_comparison_off),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

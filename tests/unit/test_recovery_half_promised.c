@@ -45,8 +45,31 @@ static void change(void **state)
 	assert_true(three <= 5000 && also <= 5000 && grown <= 5000 && alone <= 5000);
 }
 
+/* Master 4 hangs, and its report could rule the promise out. Danger: no key of the slot can be
+ * locked or extended for 4 T_att. */
+static void promise_stops_a_slot_for_less_time_than_a_lock(void **)
+{
+	struct fixture *f = fixture_new_masters(5, 4, fixture_one_slot);
+	struct engine_members m = fixture_members(f, 1);
+	fixture_lose(f, 5, 3, MSG_TRYLOCK);
+	fixture_lose(f, 5, 4, MSG_TRYLOCK);
+	(void)fixture_lock(f, 5, "a", "x", 60000);
+	fixture_crash(f, 5);
+	fixture_let_go(f);
+	fixture_pause(f, 4, true);
+	m = fixture_next(&m, 0, 4);
+	for (unsigned id = 1; id <= 3; id++)
+		fixture_config(f, id, &m);
+	fixture_run_ms(f, 2500);
+	fixture_lock_ok(f, 1, "other", "y", 1000);
+	fixture_free(f);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(change)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(change),
+		cmocka_unit_test(promise_stops_a_slot_for_less_time_than_a_lock),
+	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

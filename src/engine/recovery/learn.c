@@ -226,10 +226,10 @@ bool learn_depends(const struct engine *e, const struct slot_job *j, uint32_t re
 	/* A mere promise is not worth as long a wait. */
 	bool waits = !(l->flags & LEASE_UNCONFIRMED) ||
 		     e->now.slow_ns < e->masters.changed_ns + 2 * e->attempt_ns;
-	bool may_be_held = waits && most < c.need && most + missing >= c.need;
+	bool may_be_held = most < c.need && most + missing >= c.need;
 	/* Of an even number, half: the other half may rule it out. */
 	bool may_be_free = most >= c.need && !is_free(&c) && c.told + missing >= most + c.need;
-	return most > 0 && (may_be_held || may_be_free);
+	return waits && most > 0 && (may_be_held || may_be_free);
 }
 
 void learn_settle(struct engine *e, const struct slot_job *j, uint64_t hash, uint32_t ref)

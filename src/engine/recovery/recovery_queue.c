@@ -196,8 +196,9 @@ bool slot_job_take(struct engine *e, struct slot_job *j)
 
 void recovery_compare_again(struct engine *e)
 {
+	if (!e->recovery.compare_wanted) /* failures that follow each other must not put it off */
+		e->recovery.compare_after_ns = e->now.slow_ns + e->wait_ns;
 	e->recovery.compare_wanted = true;
-	e->recovery.compare_after_ns = e->now.slow_ns + e->wait_ns;
 	recovery_look_at(e, e->recovery.compare_after_ns);
 }
 

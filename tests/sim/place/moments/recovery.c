@@ -366,6 +366,17 @@ const struct scenario recovery_moments[] = {
 			{200, OPERATOR, RESTART, 4, 1750}, {300, OPERATOR_2, RESTART, 2},
 			{300, OPERATOR_3, RESTART, 3, 250}, {300, OPERATOR_3, RESTART, 5, 250},
 			{1270, B, LOCK_WAIT, 1, 1000, .wait_ms = 700}, {0}}},
+	{"half-promise",
+		"half of the masters keep a dead coordinator's promise; one of the others hangs "
+		"and is removed, and a client wants another key",
+		.ms = 3400, .masters = 4, .nodes = 5, .membership = true, .faults_from_ms = 2600,
+		.faults_ms = 2604, .attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 5000,
+		.exact = true,
+		.acts = ACTS{{0, OPERATOR_2, DROP, 5, 100, .leaves = N(3) | N(4)},
+			{2, A, LOCK, 5, 5000}, {4, OPERATOR_2, RESTART, 5, 3300},
+			{4, OPERATOR_3, ISOLATE, 4, 3300},
+			{10, OPERATOR, SETNODES, 1, .leaves = N(4)},
+			{2600, B, LOCK, 1, 1000, .key = 1}, {2600, C, WAITFOR, 1, .key = 1}, {0}}},
 	{"rest-promised",
 		"a master meets the promise of a lock that it lacks while another one is away; "
 		"both masters of that lock start with their entries",
