@@ -133,6 +133,7 @@ enum mutant {
 	MUTANT_RELEASE_DIRECT,    /* it goes by no other master where a link has failed */
 	MUTANT_RELEASE_ONE_EPOCH, /* a new configuration ends its repetition */
 	MUTANT_RELEASE_WITHHELD,  /* a release that a change has cut off waits for votes */
+	MUTANT_RELEASE_OUTRUN,    /* ... or for its round before it tells a late master */
 	MUTANT_RELEASE_UNNOTED,   /* ... or leaves its own master out, which learns */
 	MUTANT_RELEASE_UNLINKED,  /* a first RELEASE goes out with too few masters linked */
 	MUTANT_RELEASE_OF_LATER,  /* a master keeps its copy of the lock before */

@@ -121,6 +121,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_DIRECT] = "release-direct",
 	[MUTANT_RELEASE_ONE_EPOCH] = "release-one-epoch",
 	[MUTANT_RELEASE_WITHHELD] = "release-withheld",
+	[MUTANT_RELEASE_OUTRUN] = "release-outrun",
 	[MUTANT_RELEASE_UNNOTED] = "release-unnoted",
 	[MUTANT_RELEASE_UNLINKED] = "release-unlinked",
 	[MUTANT_RELEASE_OF_LATER] = "release-of-later",

@@ -111,6 +111,31 @@ static void master_that_is_left_alone_finishes_its_release(void **)
 	fixture_free(f);
 }
 
+/* Five masters far apart, and the fifth is dead. Master 4 is linked only when the RELEASE has left
+ * again. It settles the key before that round is over. */
+static void master_that_acts_by_the_change_late_hears_of_it_at_once(void **)
+{
+	struct fixture *f = fixture_new(5, fixture_one_slot);
+	struct engine_members m = fixture_members(f, STICKY);
+	fixture_move_apart(f, 100);
+	assert_int_equal(
+		fixture_await(f, fixture_lock(f, STICKY, "k", "holder", LEASE_MS)), OUT_OK);
+	fixture_crash(f, 5);
+	fixture_run_ms(f, 2000);
+	(void)fixture_release(f, STICKY, "k", "holder");
+	m = fixture_next(&m, 0, 5);
+	fixture_run_ms(f, 50);
+	fixture_config(f, STICKY, &m);
+	fixture_config(f, 3, &m);
+	fixture_run_ms(f, 30);
+	fixture_config(f, 2, &m);
+	fixture_run_ms(f, 20);
+	fixture_config(f, 4, &m);
+	fixture_run_ms(f, 2000);
+	assert_int_equal(fixture_await(f, fixture_lock(f, OTHER, "k", "next", LEASE_MS)), OUT_OK);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -118,6 +143,7 @@ int main(void)
 		cmocka_unit_test(own_master_hears_of_it_too),
 		cmocka_unit_test(no_release_goes_to_a_minority),
 		cmocka_unit_test(master_that_is_left_alone_finishes_its_release),
+		cmocka_unit_test(master_that_acts_by_the_change_late_hears_of_it_at_once),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

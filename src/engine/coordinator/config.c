@@ -104,6 +104,8 @@ void config_tick(struct engine *e)
 		ticket_check_owner(e, op);
 		if (op->state == OPS_LOCK_TRY)
 			lock_answered(e, op); /* it may wait only for a master that is away */
+		else if (op->state == OPS_RELEASE)
+			release_relinked(e, op);
 		else if (watches_in_vain(e, op))
 			op_finish(e, op, OUT_NOTREADY);
 	}

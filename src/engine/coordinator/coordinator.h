@@ -88,6 +88,8 @@ void release_send(
 void release_fail(struct engine *e, struct op *op, enum outcome outcome);
 void release_answered(struct engine *e, struct op *op);
 void release_voided(struct engine *e, struct op *op);
+/* Links have changed. A master that acts by the change later has to note such a RELEASE, too. */
+void release_relinked(struct engine *e, struct op *op);
 void release_timer(struct engine *e, struct op *op);
 void release_heard(struct engine *e, struct op *op);
 /* Repeat a RELEASE that succeeded to masters that have not acknowledged it. */

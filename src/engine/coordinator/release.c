@@ -319,6 +319,12 @@ void release_voided(struct engine *e, struct op *op)
 	}
 }
 
+void release_relinked(struct engine *e, struct op *op)
+{
+	if (op->voided && (e->masters.links_up & ~op->asked) != 0 && may_send_again(e, op))
+		release_voided(e, op);
+}
+
 /* A write may have reached this master alone, so only the value of the grant rules a lock out. */
 static bool may_be_meant(const struct engine *e, const struct op *op, const struct answer *a)
 {
