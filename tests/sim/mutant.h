@@ -136,6 +136,7 @@ enum mutant {
 	MUTANT_RELEASE_OUTRUN,    /* ... or for its round before it tells a late master */
 	MUTANT_RELEASE_UNNOTED,   /* ... or leaves its own master out, which learns */
 	MUTANT_RELEASE_UNLINKED,  /* a first RELEASE goes out with too few masters linked */
+	MUTANT_RELEASE_RESIGNS,   /* ... or the release fails at once then */
 	MUTANT_RELEASE_OF_LATER,  /* a master keeps its copy of the lock before */
 	MUTANT_RELEASE_OUTDATED,  /* a copy whose release was missed is taken for the lock */
 	MUTANT_RELEASE_REJUDGES,  /* ... if the last answer comes late */

@@ -124,6 +124,7 @@ static const char *const names[MUTANT_COUNT] = {
 	[MUTANT_RELEASE_OUTRUN] = "release-outrun",
 	[MUTANT_RELEASE_UNNOTED] = "release-unnoted",
 	[MUTANT_RELEASE_UNLINKED] = "release-unlinked",
+	[MUTANT_RELEASE_RESIGNS] = "release-resigns",
 	[MUTANT_RELEASE_OF_LATER] = "release-of-later",
 	[MUTANT_RELEASE_OUTDATED] = "release-outdated",
 	[MUTANT_RELEASE_REJUDGES] = "release-rejudges",

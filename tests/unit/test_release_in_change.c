@@ -10,17 +10,19 @@
 enum { STICKY = 1, OTHER = 2, DEAD = 3, NEW = 4, NO_MASTER_NODE = 5, WAY_MS = 5, LEASE_MS = 60000 };
 
 struct schedule {
+	unsigned way_ms;    /* 0: WAY_MS */
 	bool adds;          /* else the dead master is removed */
 	unsigned releaser;  /* the node that the holder asks */
 	unsigned first;     /* the node that acts by the change first ... */
 	unsigned first_ms;  /* ... so long after the request */
 	unsigned others_ms; /* all others follow so much later */
+	unsigned new_ms;    /* the new master comes so much later than these */
 };
 
-static struct fixture *held_beside_a_dead_master(void)
+static struct fixture *held_beside_a_dead_master(unsigned way_ms)
 {
 	struct fixture *f = fixture_new_masters(NO_MASTER_NODE, DEAD, fixture_one_slot);
-	fixture_move_apart(f, WAY_MS);
+	fixture_move_apart(f, way_ms);
 	assert_int_equal(
 		fixture_await(f, fixture_lock(f, STICKY, "k", "holder", LEASE_MS)), OUT_OK);
 	fixture_run_ms(f, 500);
@@ -37,8 +39,10 @@ static void change(struct fixture *f, struct schedule s)
 	fixture_config(f, s.first, &m);
 	fixture_run_ms(f, s.others_ms);
 	for (unsigned id = 1; id <= f->n; id++)
-		if (id != s.first && id != DEAD)
+		if (id != s.first && id != DEAD && id != NEW)
 			fixture_config(f, id, &m);
+	fixture_run_ms(f, s.new_ms);
+	fixture_config(f, NEW, &m);
 	if (s.adds)
 		fixture_status(f, NEW, NODE_RESYNC);
 }
@@ -46,7 +50,7 @@ static void change(struct fixture *f, struct schedule s)
 /* The client repeats a release that has failed. Returns the first outcome. */
 static enum outcome assert_key_gets_free(struct schedule s)
 {
-	struct fixture *f = held_beside_a_dead_master();
+	struct fixture *f = held_beside_a_dead_master(s.way_ms != 0 ? s.way_ms : WAY_MS);
 	uint64_t tag = fixture_release(f, s.releaser, "k", "holder");
 	change(f, s);
 	enum outcome outcome = fixture_await(f, tag);
@@ -78,7 +82,8 @@ static void own_master_hears_of_it_too(void **)
 			.releaser = STICKY,
 			.first = STICKY,
 			.first_ms = ms,
-			.others_ms = 3};
+			.others_ms = 3,
+			.new_ms = WAY_MS + 1};
 		assert_int_equal(assert_key_gets_free(s), OUT_OK);
 	}
 }
@@ -91,9 +96,9 @@ static void no_release_goes_to_a_minority(void **)
 			.first = STICKY,
 			.first_ms = ms,
 			.others_ms = 20};
-		(void)assert_key_gets_free(s);
+		assert_int_equal(assert_key_gets_free(s), OUT_OK);
 		s.releaser = OTHER;
-		(void)assert_key_gets_free(s);
+		assert_int_equal(assert_key_gets_free(s), OUT_OK);
 	}
 }
 
@@ -136,6 +141,34 @@ static void master_that_acts_by_the_change_late_hears_of_it_at_once(void **)
 	fixture_free(f);
 }
 
+/* The node that releases has restarted. Its link to a master that has promised breaks for good. */
+static void master_that_does_not_vote_is_no_part_of_that_majority(void **)
+{
+	struct fixture *f = fixture_new(3, fixture_one_slot);
+	fixture_lock_ok(f, 2, "k", "holder", LEASE_MS);
+	fixture_crash(f, 1);
+	fixture_restart(f, 1);
+	fixture_delay_reply(f, 2, 1, MSG_PREPARE);
+	uint64_t tag = fixture_release(f, 1, "k", "holder");
+	fixture_sever(f, 1, 3);
+	fixture_let_go(f);
+	assert_int_equal(fixture_await(f, tag), OUT_NOQUORUM);
+	assert_int_equal(fixture_await(f, fixture_release(f, 2, "k", "holder")), OUT_OK);
+	fixture_free(f);
+}
+
+/* Danger: the RELEASE waits for a timer, and the question for a report overtakes it. */
+static void far_master_hears_of_it_before_it_reports(void **)
+{
+	assert_int_equal(assert_key_gets_free((struct schedule){.way_ms = 80,
+				 .adds = true,
+				 .releaser = STICKY,
+				 .first = STICKY,
+				 .first_ms = 10,
+				 .others_ms = 20}),
+		OUT_OK);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -144,6 +177,8 @@ int main(void)
 		cmocka_unit_test(no_release_goes_to_a_minority),
 		cmocka_unit_test(master_that_is_left_alone_finishes_its_release),
 		cmocka_unit_test(master_that_acts_by_the_change_late_hears_of_it_at_once),
+		cmocka_unit_test(master_that_does_not_vote_is_no_part_of_that_majority),
+		cmocka_unit_test(far_master_hears_of_it_before_it_reports),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -191,8 +191,13 @@ void prepare_start(struct engine *e, struct op *op)
 	op->state = OPS_RETRY;
 	if (round_put_off(e, op, mask))
 		return;
+	/* A link may be down only because that master is the first to act by a change. */
+	bool has_begun = op->goal == GOAL_RELEASE && op->sent && !op->may_land;
 	if (count_bits(mask) < e->masters.majority) {
-		goal_failed(e, op, OUT_NOQUORUM);
+		if (has_begun && release_can_land(e, op->deadline_ns))
+			round_retry_later(e, op);
+		else
+			goal_failed(e, op, OUT_NOQUORUM);
 		return;
 	}
 	/* Rounds that find one another's work half done may go on like that. */
@@ -291,7 +296,7 @@ static void prepared(struct engine *e, struct op *op, struct ballot uid)
 			mismatch(e, op, a, decided);
 		else if (same < e->masters.majority)
 			accept_start(e, op, ACCEPT_IDENTITY, answer_value(e, a), a->op_id, 0);
-		else if (!op->may_land && !majority_is_linked(e))
+		else if (!op->may_land && !majority_is_reachable(e, op->slot))
 			prepare_start(e, op); /* half a release would shut the key */
 		else
 			release_send(e, op, uid, op->b, a->op_id);

@@ -385,4 +385,11 @@ const struct scenario write_moments[] = {
 			{30, C, READ, 2}, {100, A, RELEASE, 4},
 			{112, OPERATOR, SEVER, 4, 600, .leaves = N(1)}, {200, C, EVICT, 1},
 			{300, B, LOCK_WAIT, 2, 4000, .wait_ms = 400}, {0}}},
+	{"relinked-release", "the same, but the link comes back, and nobody repeats the release",
+		.ms = 800, .nodes = 4, .delay_ms = 5, .far = 2, .faults_from_ms = 112,
+		.faults_ms = 116, .attempt_ms = SERVER_ATTEMPT_MS, .max_lease_ms = 4000,
+		.exact = true,
+		.acts = ACTS{{0, A, LOCK, 1, 4000}, {20, OPERATOR, RESTART, 3, 750},
+			{100, A, RELEASE, 4}, {112, OPERATOR, SEVER, 4, 30, .leaves = N(1)},
+			{300, B, LOCK_WAIT, 2, 4000, .wait_ms = 400}, {0}}},
 	{0}};
